@@ -3,16 +3,14 @@
 
 // First, since it refuses versions of Node that lack what the other modules use.
 import "./support/node-version.js";
-import type { Cluster } from "./api/cluster/cluster.js";
+import type { ReturningOptions } from "./api/aborts.js";
+import type { Cluster, ReturningCluster } from "./api/cluster/cluster.js";
 import { OPEN_RULES, type OpenOptions } from "./api/cluster/open-options.js";
-import type { ThrowingCluster } from "./api/cluster/throwing-cluster.js";
 import { CONNECT_RULES, type ConnectOptions } from "./api/connect-options.js";
-import { GROUP_RULES, type Group, type GroupOptions, type ThrowingGroup } from "./api/join-options.js";
+import { GROUP_RULES, type Group, type GroupOptions } from "./api/join-options.js";
 import type { Log } from "./api/log.js";
 import type { NoStores, Stores } from "./api/participants.js";
-import type { EtcdUrl, Store, ThrowingStore } from "./api/store.js";
-import type { ThrowingOptions } from "./api/throwing.js";
-import { handedOut } from "./async/handled-promises.js";
+import type { EtcdUrl, ReturningStore, Store } from "./api/store.js";
 import { guardLog } from "./diagnostics/warnings.js";
 import { requireUnbundled } from "./engines/cluster/refuse-bundles.js";
 import type { ClusterEngine } from "./engines/engine.js";
@@ -27,12 +25,12 @@ import { ClusterStore } from "./transactions/cluster-store.js";
 import { publicStore } from "./transactions/public-store.js";
 import type { StoreOptions } from "./transactions/store.js";
 import { EngineStore } from "./transactions/store.js";
-import { warnOfOptions } from "./validation/options.js";
 import { requireFsync } from "./validation/permission-model.js";
 
 export type { NodeId, Outcome, ProtocolName, TxnId } from "../actors/transaction.js";
 // The one list of what the package exports.
 export type { Settings } from "../actors/waits/timeouts.js";
+export type * from "./api/aborts.js";
 export type * from "./api/cluster/backups.js";
 export type * from "./api/cluster/ballots.js";
 export type * from "./api/cluster/cluster.js";
@@ -47,7 +45,6 @@ export type { Membership } from "./api/cluster/shape.js";
 export type * from "./api/cluster/sharing.js";
 export type { LockStatus, LogTailEntry, NodeDetails, NodeState, NodeStatus, Status } from "./api/cluster/status.js";
 export type * from "./api/cluster/stepping.js";
-export type * from "./api/cluster/throwing-cluster.js";
 export type * from "./api/cluster/tracing.js";
 export type * from "./api/collections.js";
 export type { ConnectOptions } from "./api/connect-options.js";
@@ -67,7 +64,6 @@ export type * from "./api/queues.js";
 export type * from "./api/reads.js";
 export type * from "./api/sagas.js";
 export type * from "./api/store.js";
-export type * from "./api/throwing.js";
 export type * from "./api/transactions.js";
 export type * from "./api/uploads.js";
 export type * from "./api/watches.js";
@@ -91,19 +87,12 @@ function forApplications(log: Log | undefined): StoreOptions {
   return { ordersWrites: true, log, dashboard: dashboardHandler };
 }
 
-/**
- * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when the nodes
- * have started. With `aborts: "throw"`, a transaction that did not commit, or may not have, rejects with an `AyesError`.
- *
- * Rejects with `in-use` if another process has the folder open, `not-writable`, `wrong-cluster` if the options
- * contradict the existing cluster, or a storage code such as `stale-store`. Call `close()` when you are done.
- */
+/** Opens a cluster whose writes resolve with a result. You must check its `outcome`. */
 export function open<Joined extends Stores = NoStores>(
-  options: ThrowingOptions<OpenOptions> & { stores?: Joined | undefined },
-): Promise<ThrowingCluster<Joined>>;
+  options: ReturningOptions<OpenOptions> & { stores?: Joined | undefined },
+): Promise<ReturningCluster<Joined>>;
 /**
- * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when the nodes
- * have started. Writes resolve with a result whose `outcome` you must check, unless you pass `aborts: "throw"`.
+ * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when the nodes have started.
  *
  * Rejects with `in-use` if another process has the folder open, `not-writable`, `wrong-cluster` if the options
  * contradict the existing cluster, or a storage code such as `stale-store`. Call `close()` when you are done.
@@ -111,12 +100,8 @@ export function open<Joined extends Stores = NoStores>(
 export function open<Joined extends Stores = NoStores>(
   options?: OpenOptions & { stores?: Joined | undefined },
 ): Promise<Cluster<Joined>>;
-export function open({
-  aborts,
-  ...options
-}: OpenOptions | ThrowingOptions<OpenOptions> = {}): Promise<Store | ThrowingCluster> {
-  warnOfOptions("open", { aborts, ...options }, OPEN_RULES, options.log);
-  return handedOut(publicStore(() => embed(taken(options)), aborts));
+export function open(given: OpenOptions | ReturningOptions<OpenOptions> = {}): Promise<unknown> {
+  return publicStore("open", given, OPEN_RULES, (options) => embed(taken(options)));
 }
 
 /** Loads the engine when it is first needed: programs that only connect start in half the time, and may be bundled. */
@@ -127,39 +112,26 @@ async function embed({ stores, ...options }: OpenOptions): Promise<EngineStore> 
   return clusterWith(cluster, stores, { isAlone: true, log: options.log });
 }
 
-/**
- * Connects to etcd, and stores keys and jobs there. The URL lists the etcd members and a key prefix, as in
- * `etcd://10.0.0.1:2379,10.0.0.2:2379/shop`. Use `etcds://` for TLS. With `aborts: "throw"`, a transaction that did not
- * commit, or may not have, rejects with an `AyesError`.
- */
+/** Connects to etcd with writes that resolve with a result. You must check its `outcome`. */
 export function connect<Joined extends Stores = NoStores>(
   url: EtcdUrl,
-  options: ThrowingOptions<ConnectOptions> & { stores?: Joined | undefined },
-): Promise<ThrowingStore<Joined>>;
+  options: ReturningOptions<ConnectOptions> & { stores?: Joined | undefined },
+): Promise<ReturningStore<Joined>>;
 /**
  * Connects to etcd, and stores keys and jobs there. The URL lists the etcd members and a key prefix, as in
- * `etcd://10.0.0.1:2379,10.0.0.2:2379/shop`. Use `etcds://` for TLS. Writes resolve with a result whose `outcome` you
- * must check, unless you pass `aborts: "throw"`.
+ * `etcd://10.0.0.1:2379,10.0.0.2:2379/shop`. Use `etcds://` for TLS.
  */
 export function connect<Joined extends Stores = NoStores>(
   url: EtcdUrl,
   options?: ConnectOptions & { stores?: Joined | undefined },
 ): Promise<Store<Joined>>;
-/**
- * Connects to a running cluster, at the URL that `ayes up` prints. With `aborts: "throw"`, a transaction that did not
- * commit, or may not have, rejects with an `AyesError`.
- *
- * All calls share one connection, which reconnects automatically. Waits up to 15 seconds for a cluster that is
- * starting. Rejects with `no-cluster` if nothing responds, `other-version` if the server is incompatible, or
- * `unauthenticated` if the token is missing or wrong. `close()` closes the connection, and the cluster keeps running.
- */
+/** Connects to a running cluster with writes that resolve with a result. You must check its `outcome`. */
 export function connect<Joined extends Stores = NoStores>(
   url: string,
-  options: ThrowingOptions<ConnectOptions> & { stores?: Joined | undefined },
-): Promise<ThrowingCluster<Joined>>;
+  options: ReturningOptions<ConnectOptions> & { stores?: Joined | undefined },
+): Promise<ReturningCluster<Joined>>;
 /**
- * Connects to a running cluster, at the URL that `ayes up` prints. Writes resolve with a result whose `outcome` you
- * must check, unless you pass `aborts: "throw"`.
+ * Connects to a running cluster, at the URL that `ayes up` prints.
  *
  * All calls share one connection, which reconnects automatically. Waits up to 15 seconds for a cluster that is
  * starting. Rejects with `no-cluster` if nothing responds, `other-version` if the server is incompatible, or
@@ -169,13 +141,8 @@ export function connect<Joined extends Stores = NoStores>(
   url: string,
   options?: ConnectOptions & { stores?: Joined | undefined },
 ): Promise<Cluster<Joined>>;
-export function connect(
-  url: string,
-  { aborts, ...options }: ConnectOptions | ThrowingOptions<ConnectOptions> = {},
-): Promise<Cluster | ThrowingCluster | Store | ThrowingStore> {
-  warnOfOptions("connect", { aborts, ...options }, CONNECT_RULES, options.log);
-  const guarded = taken(options);
-  return handedOut(publicStore(() => (isEtcd(url) ? toEtcd(url, guarded) : link(url, guarded)), aborts));
+export function connect(url: string, given: ConnectOptions | ReturningOptions<ConnectOptions> = {}): Promise<unknown> {
+  return publicStore("connect", given, CONNECT_RULES, (options) => (isEtcd(url) ? toEtcd : link)(url, taken(options)));
 }
 
 /** Loaded when it is needed, like the engine. */
@@ -199,37 +166,25 @@ async function clusterWith(
   );
 }
 
-/**
- * Commits atomically across your own databases, without a cluster: `join({ orders: postgres(pool) })`. One of the
- * databases also stores the keys and jobs. With `aborts: "throw"`, a transaction that did not commit, or may not have,
- * rejects with an `AyesError`.
- *
- * Rejects with `invalid` if a database cannot take part. The message says what to change.
- */
+/** Joins databases with writes that resolve with a result. You must check its `outcome`. */
 export function join<Joined extends Stores>(
   stores: Joined,
-  options: ThrowingOptions<GroupOptions>,
-): Promise<ThrowingGroup<Joined>>;
+  options: ReturningOptions<GroupOptions>,
+): Promise<ReturningStore<Joined>>;
 /**
  * Commits atomically across your own databases, without a cluster: `join({ orders: postgres(pool) })`. One of the
- * databases also stores the keys and jobs. Writes resolve with a result whose `outcome` you must check, unless you pass
- * `aborts: "throw"`.
+ * databases also stores the keys and jobs.
  *
  * Rejects with `invalid` if a database cannot take part. The message says what to change.
  */
 export function join<Joined extends Stores>(stores: Joined, options?: GroupOptions): Promise<Group<Joined>>;
-export function join<Joined extends Stores>(
-  stores: Joined,
-  { aborts, ...options }: GroupOptions | ThrowingOptions<GroupOptions> = {},
-): Promise<Group<Joined> | ThrowingGroup<Joined>> {
-  warnOfOptions("join", { aborts, ...options }, GROUP_RULES, options.log);
-  const { log } = withGuardedLog(options);
-  const opening = async () => {
+export function join(stores: Stores, given: GroupOptions | ReturningOptions<GroupOptions> = {}): Promise<unknown> {
+  return publicStore("join", given, GROUP_RULES, async (options) => {
+    const { log } = withGuardedLog(options);
     const store = new EngineStore(await openSqlEngine(copyOfArgument(stores, 1), { log }), forApplications(log));
     await store.jobs.store.start?.().catch((error: unknown) => store.close().then(() => Promise.reject(error)));
     return store;
-  };
-  return handedOut(publicStore(opening, aborts)) as Promise<Group<Joined>>;
+  });
 }
 
 function withGuardedLog<Options extends { log?: Log | undefined }>(options: Options): Options {

@@ -1,6 +1,6 @@
 /** Opens etcd or a database by its URL, for commands. */
 
-import type { Cluster } from "./api/cluster/cluster.js";
+import type { ReturningCluster } from "./api/cluster/cluster.js";
 import type { Key } from "./api/composite-keys.js";
 import type { ConnectOptions } from "./api/connect-options.js";
 import { AyesError, sentences } from "./api/errors.js";
@@ -118,7 +118,7 @@ export async function requireTables({ capabilities }: Engine): Promise<void> {
 }
 
 /** `probe` rejects unless the engine answers. Opening proves nothing, because it does not wait for a database. */
-export type UrlCluster = Cluster & { isEtcd: boolean; probe(): Promise<unknown> };
+export type UrlCluster = ReturningCluster & { isEtcd: boolean; probe(): Promise<unknown> };
 
 /** The keys and files at a URL with the calls of a cluster, for the prompt. It refuses the calls that need nodes. */
 export async function openAsCluster(url: string, options: UrlOptions): Promise<UrlCluster> {
@@ -127,13 +127,13 @@ export async function openAsCluster(url: string, options: UrlOptions): Promise<U
   const existing = () => requireTables(engine).then(() => store);
   const probe = async (): Promise<unknown> => (await engine.capabilities.hasTables?.()) === false || store.keys("", 1);
   const calls: SomeCalls = {
-    snapshot: async (...args: Parameters<Cluster["snapshot"]>) => (await existing()).snapshot(...args),
+    snapshot: async (...args: Parameters<ReturningCluster["snapshot"]>) => (await existing()).snapshot(...args),
     keys: async (prefix?: Key, limit?: number) => (await existing()).keys(prefix, limit),
-    transact: (...args: Parameters<Cluster["transact"]>) => store.transact(...args),
-    changes: async (...args: Parameters<Cluster["changes"]>) => (await existing()).changes(...args),
+    transact: (...args: Parameters<ReturningCluster["transact"]>) => store.transact(...args),
+    changes: async (...args: Parameters<ReturningCluster["changes"]>) => (await existing()).changes(...args),
     outcome: async (txn: string) => (await existing()).outcome(txn),
     ...store.traffic,
-    openFile: async (...args: Parameters<Cluster["traffic"]["openFile"]>) =>
+    openFile: async (...args: Parameters<ReturningCluster["traffic"]["openFile"]>) =>
       (await existing()).traffic.openFile(...args),
     listDoubt: store.doubt.list,
     resolveDoubt: store.doubt.resolve,

@@ -1,10 +1,20 @@
 /**
  * Gives a test its cluster, server or joined database. Calls get a generous deadline unless they name their own, because the
- * product's default of five seconds can expire on a busy machine.
+ * product's default of five seconds can expire on a busy machine. Most tests examine outcomes, so `aborts` defaults to `"return"` here.
  */
 
 import { PATIENCE_MS, poll, until } from "../cli/terminal/polling.js";
 import { handled, type Method } from "../runtime/async/handled-promises.js";
+import { outsideScope } from "../runtime/async/nesting.js";
+import type {
+  ConnectOptions,
+  GroupOptions,
+  NoStores,
+  OpenOptions,
+  ReturningCluster,
+  ReturningStore,
+  Stores,
+} from "../runtime/client.js";
 import * as product from "../runtime/client.js";
 import type { ServeOptions, Serving } from "../runtime/server/http/server.js";
 
@@ -15,7 +25,7 @@ export const NO_RESENDS = { resendAfterMs: PATIENCE_MS, inquireAfterMs: PATIENCE
 
 /** For each method that has a deadline, the position of its options among the arguments. */
 type Positions = Readonly<Record<string, number>>;
-type Observed = Pick<product.Cluster, "status">;
+type Observed = Pick<ReturningCluster, "status">;
 
 const OF_COLLECTION: Positions = { get: 1, scan: 1, put: 2, update: 2, del: 1, clear: 1 };
 const OF_READS: Positions = { read: 1, snapshot: 1, keys: 1, scanAll: 1, count: 1 };
@@ -34,19 +44,63 @@ const UNANSWERED = /^\w+ did not respond\b/;
 const TRIES = 3;
 const STARTING: readonly product.NodeState[] = ["starting", "catching-up", "down"];
 
-/** Tests of timeouts, and tests that need a call to give up during a fault, use these functions, which keep the product's deadlines. */
-export const defaultDeadlines = {
-  open: adapted(product.open, repeatUnanswered),
-  connect: product.connect,
-  join: product.join,
+type Given<Options, Joined> = Omit<Options, "aborts" | "stores"> & {
+  aborts?: product.Aborts | undefined;
+  stores?: Joined | undefined;
+};
+type Throwing<Options, Joined> = Given<Options, Joined> & { aborts: "throw" };
+type Open = {
+  <Joined extends Stores = NoStores>(options: Throwing<OpenOptions, Joined>): Promise<product.Cluster<Joined>>;
+  <Joined extends Stores = NoStores>(options?: Given<OpenOptions, Joined>): Promise<ReturningCluster<Joined>>;
+};
+type Connect = {
+  <Joined extends Stores = NoStores>(
+    url: product.EtcdUrl,
+    options: Throwing<ConnectOptions, Joined>,
+  ): Promise<product.Store<Joined>>;
+  <Joined extends Stores = NoStores>(
+    url: product.EtcdUrl,
+    options?: Given<ConnectOptions, Joined>,
+  ): Promise<ReturningStore<Joined>>;
+  <Joined extends Stores = NoStores>(
+    url: string,
+    options: Throwing<ConnectOptions, Joined>,
+  ): Promise<product.Cluster<Joined>>;
+  <Joined extends Stores = NoStores>(
+    url: string,
+    options?: Given<ConnectOptions, Joined>,
+  ): Promise<ReturningCluster<Joined>>;
+};
+type Join = {
+  <Joined extends Stores>(stores: Joined, options: Throwing<GroupOptions, never>): Promise<product.Store<Joined>>;
+  <Joined extends Stores>(stores: Joined, options?: Given<GroupOptions, never>): Promise<ReturningStore<Joined>>;
 };
 
-export const open = generous(product.open);
-export const connect = generous(product.connect);
-export const join = generous(product.join);
+/** A library whose `aborts` defaults to `"return"`: this one through the fixture, or an earlier release. */
+export type Library = Omit<typeof product, "open" | "connect" | "join"> & { open: Open; connect: Connect; join: Join };
+export type ReturningQueue<T = product.Value, Input = T, Run = product.JobTransactionCall> = product.Queue<
+  T,
+  Input,
+  Run,
+  unknown,
+  "return"
+>;
+
+/** Tests of timeouts, and tests that need a call to give up during a fault, use these functions, which keep the product's deadlines. */
+export const defaultDeadlines = {
+  open: adapted(returning<Open>(product.open, 0), repeatUnanswered),
+  connect: returning<Connect>(product.connect, 1),
+  join: returning<Join>(product.join, 1),
+};
+
+export const library: Library = { ...product, ...defaultDeadlines };
+
+export const open = generous(returning<Open>(product.open, 0));
+export const connect = generous(defaultDeadlines.connect);
+export const join = generous(defaultDeadlines.join);
 
 /** Serves the cluster on a free port of the loopback interface. The server's calls have the deadlines of `cluster`. */
-export async function serve(cluster: product.Cluster, options: Partial<ServeOptions> = {}): Promise<Serving> {
+export async function serve(cluster: ReturningCluster, options: Partial<ServeOptions> = {}): Promise<Serving> {
   const server = await import("../runtime/server/http/server.js");
   return server.serve(cluster, { port: 0, chaos: false, ...options });
 }
@@ -69,7 +123,7 @@ export function settled(cluster: Observed): Promise<void> {
 }
 
 /** Puts a value, and crashes the coordinator after its decision. The caller then stops waiting, so the put needs no short deadline. */
-export async function leftInDoubt(cluster: product.Cluster, key: product.Key, value: number): Promise<product.Result> {
+export async function leftInDoubt(cluster: ReturningCluster, key: product.Key, value: number): Promise<product.Result> {
   await cluster.crash("c1", { at: "after-decision", restart: false });
   return givenUpWhen(
     () => isHeld(cluster, "c1"),
@@ -88,6 +142,9 @@ export async function givenUpWhen<T>(
   return result;
 }
 
+/** Runs a call as if another request of the application had made it, although a transaction function is running. */
+export const meanwhile = outsideScope;
+
 /** Whether the node has crashed and stays down. */
 export async function isHeld(cluster: Observed, node: string): Promise<boolean> {
   return (await cluster.status()).nodes.some(({ id, state }) => id === node && state === "held");
@@ -99,7 +156,17 @@ function hasAllAnswers({ nodes }: product.Status): boolean {
 
 /** Wraps `open`, `connect` or `join`. Tests of upgrades also pass the functions of a released library. */
 export function generous<Opening extends (...args: never[]) => Promise<object>>(opening: Opening): Opening {
-  return adapted(opening, (store) => generousStore(store as product.Cluster));
+  return adapted(opening, (store) => generousStore(store as ReturningCluster));
+}
+
+/** `position` is that of the options. Invalid options reach the product unchanged, so that it refuses them. */
+function returning<Opening>(opening: (...args: never[]) => unknown, position: number): Opening {
+  return ((...args: unknown[]) => {
+    const options = (args[position] ?? {}) as { aborts?: unknown };
+    if (options.constructor === Object && options.aborts === undefined)
+      args[position] = { ...options, aborts: "return" };
+    return opening(...(args as never[]));
+  }) as Opening;
 }
 
 function adapted<Opening extends (...args: never[]) => Promise<object>>(
@@ -109,7 +176,7 @@ function adapted<Opening extends (...args: never[]) => Promise<object>>(
   return ((...args) => handled(opening(...args).then(adapt))) as Opening;
 }
 
-function generousStore(store: product.Cluster): object {
+function generousStore(store: ReturningCluster): object {
   repeatUnanswered(store);
   extendDeadlines(store, OF_STORE);
   extendDeadlines(store.files, OF_FILES);

@@ -1,6 +1,6 @@
 /** `ayes` without a command: opens the cluster in a folder, with a prompt and the dashboard on it. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { Log } from "../../runtime/api/log.js";
 import { liveNoteIn } from "../../runtime/engines/cluster/data-folder/lock-note.js";
@@ -81,7 +81,7 @@ async function openAndPrompt(flags: AyesFlags, hasNamedFolder: boolean): Promise
 }
 
 /** An embedded cluster does not know its server, but `status` at the prompt must show the address of the dashboard. */
-function withAddress(cluster: Cluster, url: string): Cluster {
+function withAddress(cluster: ReturningCluster, url: string): ReturningCluster {
   return Object.assign(Object.create(cluster), { status: async () => ({ ...(await cluster.status()), url }) });
 }
 
@@ -95,7 +95,7 @@ async function refuseSecond(error: unknown, folder = "ayes-data"): Promise<never
 }
 
 /** Takes the usual port if it is free, else another one. A port that was asked for must be free. */
-async function serveSomewhere(cluster: Cluster, port: number | undefined, chaos: boolean) {
+async function serveSomewhere(cluster: ReturningCluster, port: number | undefined, chaos: boolean) {
   try {
     return { served: await serve(cluster, { port: port ?? DEFAULT_PORT, chaos }), taken: false };
   } catch (error) {
@@ -104,7 +104,10 @@ async function serveSomewhere(cluster: Cluster, port: number | undefined, chaos:
   }
 }
 
-async function banner(cluster: Cluster, { served, taken }: { served: Serving; taken: boolean }): Promise<string[]> {
+async function banner(
+  cluster: ReturningCluster,
+  { served, taken }: { served: Serving; taken: boolean },
+): Promise<string[]> {
   const status = await cluster.status();
   const port = taken ? ` (${DEFAULT_PORT} is in use)` : "";
   return [

@@ -1,6 +1,6 @@
 /** `ayes folder`: attaches ordinary folders to a running cluster, lists them, undoes their last change, detaches them. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { FolderStatus } from "../../runtime/api/folders.js";
 import type { Reply } from "../statements/reply.js";
 import type { Command } from "../terminal/command.js";
@@ -11,7 +11,7 @@ import { harmlessTable } from "../terminal/table.js";
 import type { View } from "../terminal/view.js";
 import { type Actions, act } from "./actions.js";
 
-const ACTIONS: Actions<Cluster> = {
+const ACTIONS: Actions<ReturningCluster> = {
   attach: {
     words: ["NAME", "DIR"],
     run: async ({ folders }, [name = "", dir = ""], view) => shown(view, [await folders.attach(name, dir)]),

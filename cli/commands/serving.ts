@@ -1,7 +1,7 @@
 /** Serves a cluster over HTTP, with the dashboard, the prompt and the tours. */
 
 import { fileURLToPath } from "node:url";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { History } from "../../runtime/engines/cluster/history/types.js";
 import type { Entrance, ServeOptions, Serving } from "../../runtime/server/http/server.js";
 import type { LabDesk } from "../lab/lab-desk.js";
@@ -16,7 +16,7 @@ export type { Entrance, Serving };
 const PAGES = fileURLToPath(new URL("../dashboard-page", import.meta.url));
 
 /** Serves a cluster of this process. */
-export async function serve(cluster: Cluster, options: ServeOptions): Promise<Serving> {
+export async function serve(cluster: ReturningCluster, options: ServeOptions): Promise<Serving> {
   const entrance = await listenFirst(options, (await cluster.status()).data);
   await entrance.open(cluster);
   return entrance;
@@ -30,7 +30,7 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
   let playgrounds: Pick<PlaygroundDesk, "close"> | undefined;
   let load: Pick<LoadBook, "close"> | undefined;
   let withdraw: (() => void) | undefined;
-  const moveIn = async (cluster: Cluster) => {
+  const moveIn = async (cluster: ReturningCluster) => {
     const [{ restricted }, desk, lab, { PlaygroundDesk }, { LoadBook }] = await Promise.all([
       import("../../runtime/server/access/restricted.js"),
       import("../statements/desk.js"),

@@ -1,7 +1,7 @@
 /** The form of a guided tour: steps that change a cluster, and claims that must then hold. */
 
 import { homeOf } from "../../actors/transaction.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
 import type { Operation, Result } from "../../runtime/api/operations.js";
@@ -37,7 +37,7 @@ export type Lab = {
 
 /** The cluster of a tour, and helpers for its steps. */
 export type Stage = {
-  readonly cluster: Cluster;
+  readonly cluster: ReturningCluster;
   /** Begins a transaction and goes on: its answer may never come. */
   begin(txn: string, operations: readonly Operation[]): void;
   /** The answer to its client, once there is one. */
@@ -73,7 +73,7 @@ export function areUp(...nodes: string[]): Claim {
   return { that: `${nodes.join(", ")} ${nodes.length > 1 ? "are" : "is"} up`, holds };
 }
 
-async function stateOf(cluster: Cluster, node: string): Promise<string | undefined> {
+async function stateOf(cluster: ReturningCluster, node: string): Promise<string | undefined> {
   return (await cluster.status()).nodes.find(({ id }) => id === node)?.state;
 }
 

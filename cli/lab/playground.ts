@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProtocolName } from "../../actors/transaction.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { VOTE_NO } from "../../runtime/api/cluster/crash-points.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { Supervisor } from "../../runtime/nodes/supervisor/supervisor.js";
@@ -66,7 +66,7 @@ const QUIET_MS = 10;
 const STEPS_MOST = 600;
 
 export class Playground {
-  readonly cluster: Cluster;
+  readonly cluster: ReturningCluster;
   readonly #protocol: PlaygroundProtocol;
   readonly #supervisor: Supervisor;
   readonly #recorder: PlaygroundRecorder;
@@ -86,7 +86,7 @@ export class Playground {
   #queue: Promise<unknown> = Promise.resolve();
 
   private constructor(
-    cluster: Cluster,
+    cluster: ReturningCluster,
     supervisor: Supervisor,
     protocol: PlaygroundProtocol,
     recorder: PlaygroundRecorder,
@@ -251,7 +251,7 @@ export class Playground {
     }
   }
 
-  #holderOf({ node }: HeldMessage): PlaygroundClient | Cluster {
+  #holderOf({ node }: HeldMessage): PlaygroundClient | ReturningCluster {
     return node === CLIENT && this.#client ? this.#client : this.cluster;
   }
 

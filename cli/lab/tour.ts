@@ -1,6 +1,6 @@
 /** A tour under way: a cluster of its own, one step after the other, and what was found after each. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
 import type { Operation, Result } from "../../runtime/api/operations.js";
@@ -18,7 +18,7 @@ export type StepResult = {
 };
 
 export type TourOptions = {
-  open(options: OpenOptions): Promise<Cluster>;
+  open(options: OpenOptions): Promise<ReturningCluster>;
   hosts?: "threads" | "processes" | undefined;
   /** How long a claim may take to become true. */
   patienceMs?: number;
@@ -41,7 +41,7 @@ export class Tour {
   readonly #told = new Map<string, Result>();
   #lines: string[] = [];
   #drawn: Trace | undefined;
-  #cluster: Cluster | undefined;
+  #cluster: ReturningCluster | undefined;
 
   constructor(lab: Lab, options: TourOptions) {
     this.lab = lab;

@@ -1,7 +1,7 @@
 /** Runs statements over HTTP, for the input line of the dashboard. No files of the server can be named in them. */
 
 import { Readable, Writable } from "node:stream";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { FileTraffic } from "../../runtime/api/files.js";
 import type { Sent } from "../../runtime/encoding/file-sources.js";
@@ -27,7 +27,7 @@ const ANSWER_MOST = 1024 * 1024;
  * Answers `{ text }` with what a terminal would show, and the exit code of a script. The text is parsed as a whole, and its first failure
  * ends it. With `byLine`, it runs like lines that are pasted at the prompt.
  */
-export function statementDesk(cluster: Cluster): Extra {
+export function statementDesk(cluster: ReturningCluster): Extra {
   return {
     name: "runStatements",
     path: "/v1/statements",
@@ -47,7 +47,7 @@ export function statementDesk(cluster: Cluster): Extra {
 }
 
 async function run(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   text: string,
   isInteractive: boolean,
   byLine: boolean,

@@ -1,6 +1,6 @@
 /** Links a session to its cluster: in this process, or over a connection that is made again after it was lost. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { ErrorCode } from "../../runtime/api/error-codes.js";
 import { type AyesError, asAyesError } from "../../runtime/api/errors.js";
 
@@ -9,14 +9,14 @@ export interface Link {
   /** Lets `status` report on a database or etcd, even while no connection can be made. A server has its dashboard there. */
   readonly url?: string | undefined;
   /** Resolves with the cluster, after it has connected if need be. Rejects with `no-cluster`. */
-  cluster(): Promise<Cluster>;
+  cluster(): Promise<ReturningCluster>;
   /** Takes each error of the cluster: some mean that the connection is lost. */
   failed(error: AyesError): void;
   close(): Promise<void>;
 }
 
 /** Links to a cluster in this process. `url` is the address of its server, if it has one. */
-export function embedded(cluster: Cluster, url?: string): Link {
+export function embedded(cluster: ReturningCluster, url?: string): Link {
   return {
     url,
     connected: true,
@@ -33,13 +33,13 @@ const LET_GO_MS = 15_000;
 /** A connection, made when first needed and again after it was lost. */
 export class Connection implements Link {
   readonly url: string | undefined;
-  readonly #connect: () => Promise<Cluster>;
-  #cluster: Promise<Cluster> | undefined;
+  readonly #connect: () => Promise<ReturningCluster>;
+  #cluster: Promise<ReturningCluster> | undefined;
   #connected = false;
   #probe: NodeJS.Timeout | undefined;
   #changed: (connected: boolean) => void = () => undefined;
 
-  constructor(connect: () => Promise<Cluster>, url?: string) {
+  constructor(connect: () => Promise<ReturningCluster>, url?: string) {
     this.url = url;
     this.#connect = connect;
   }
@@ -48,7 +48,7 @@ export class Connection implements Link {
     return this.#connected;
   }
 
-  cluster(): Promise<Cluster> {
+  cluster(): Promise<ReturningCluster> {
     this.#cluster ??= this.#connect().then(
       (cluster) => {
         this.#become(true);

@@ -1,6 +1,6 @@
 /** Tells a person what a statement is waiting for. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { InDoubtStatus } from "../../runtime/api/operations.js";
 import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
 import { listed } from "../../runtime/support/text.js";
@@ -13,7 +13,7 @@ const SLACK_MS = 250;
 /** Yields each cause once, until `ended` is aborted. The cause can change, for example when a slow node begins to ask a person. */
 export async function* causesOfWait(
   kind: "read" | "write",
-  cluster: () => Promise<Cluster>,
+  cluster: () => Promise<ReturningCluster>,
   ended: AbortSignal,
 ): AsyncGenerator<string> {
   const startedAt = performance.now();
@@ -31,7 +31,7 @@ export async function* causesOfWait(
   }
 }
 
-async function causeOfRead(cluster: Cluster): Promise<string | undefined> {
+async function causeOfRead(cluster: ReturningCluster): Promise<string | undefined> {
   const { inDoubt, nodes } = await cluster.status();
   if (inDoubt.some(({ ageMs }) => ageMs >= LONG_WAIT_MS / 2))
     return "an in-doubt transaction may have locked the key. `status` lists such transactions";
@@ -40,7 +40,7 @@ async function causeOfRead(cluster: Cluster): Promise<string | undefined> {
   return `${listed(missing)} cannot be reached, and the read may need ${missing.length > 1 ? "them" : "it"}`;
 }
 
-async function causeOfWrite(cluster: Cluster, startedAt: number): Promise<string | undefined> {
+async function causeOfWrite(cluster: ReturningCluster, startedAt: number): Promise<string | undefined> {
   const { inDoubt, nodes } = await cluster.status();
   const waitedMs = performance.now() - startedAt;
   // The oldest transaction that began after the statement is most likely the statement's own.

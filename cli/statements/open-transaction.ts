@@ -1,6 +1,6 @@
 /** The transaction between `begin` and `commit`: its reads, checks and writes. No node knows of it before `commit`. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../runtime/api/errors.js";
 import type { TransactionFiles } from "../../runtime/api/files.js";
 import type { Check, Key, Operation } from "../../runtime/api/operations.js";
@@ -33,7 +33,7 @@ export class OpenTransaction {
   #changed: Why | undefined;
   #hasFailed = false;
 
-  constructor(options: TxnOptions, cluster: () => Promise<Cluster>, bodies: Bodies) {
+  constructor(options: TxnOptions, cluster: () => Promise<ReturningCluster>, bodies: Bodies) {
     const { deadlineMs } = options;
     this.#contents = new SentContents(bodies, cluster);
     this.#options = options;
@@ -99,12 +99,12 @@ export class OpenTransaction {
   }
 
   /** Ends it, unless it is refused before it becomes a transaction. */
-  async commit(cluster: Cluster, options: Interruptible = {}): Promise<{ result: Ending; account: Account }> {
+  async commit(cluster: ReturningCluster, options: Interruptible = {}): Promise<{ result: Ending; account: Account }> {
     const account = this.#attempt.content;
     return { result: await this.#end(cluster, account, options), account };
   }
 
-  async #end(cluster: Cluster, { read, required, written }: Account, options: Interruptible): Promise<Ending> {
+  async #end(cluster: ReturningCluster, { read, required, written }: Account, options: Interruptible): Promise<Ending> {
     if (this.#changed) return { outcome: "aborted", why: this.#changed };
     if (this.#hasFailed) return { outcome: "aborted", why: FAILED_STATEMENT };
     if (this.#attempt.onlyReads) return { outcome: "committed" };
@@ -136,7 +136,11 @@ export class OpenTransaction {
  * Names the winner after an abort over a key or file that has changed since it was read. A version is the id of the last
  * transaction that wrote the key. A deleted key has no version, and a failed lookup must not hide the abort.
  */
-export async function lastWriterOf(result: Ending, { read }: Account, cluster: Cluster): Promise<string | undefined> {
+export async function lastWriterOf(
+  result: Ending,
+  { read }: Account,
+  cluster: ReturningCluster,
+): Promise<string | undefined> {
   if (result.outcome !== "aborted" || result.why.code !== "check-failed") return undefined;
   const check = read.find((one) => isAbout(one, result.why));
   if (!check || "range" in check) return undefined;

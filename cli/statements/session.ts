@@ -1,6 +1,6 @@
 /** Session of a person or script: runs statements on a cluster, and keeps the open transaction. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError, asAyesError } from "../../runtime/api/errors.js";
 import type { Check, Key, Operation } from "../../runtime/api/operations.js";
 import type { Watch, WatchOptions } from "../../runtime/api/watches.js";
@@ -79,7 +79,7 @@ export class Session {
     return this.#txns;
   }
 
-  cluster(): Promise<Cluster> {
+  cluster(): Promise<ReturningCluster> {
     return this.#link.cluster();
   }
 
@@ -208,7 +208,7 @@ export class Session {
   }
 
   /** While a person steps through the protocol, the request must be held before they ask for the next step. */
-  #watchForRepeat(cluster: Cluster, id: string | undefined): Promise<RepeatCheck> | undefined {
+  #watchForRepeat(cluster: ReturningCluster, id: string | undefined): Promise<RepeatCheck> | undefined {
     return id !== undefined && this.isAtTerminal && !this.postponed ? watchForRepeat(cluster, id) : undefined;
   }
 

@@ -1,6 +1,6 @@
 /** Turns typed steps into operations and checks: loads values, and sends contents of files ahead. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { FileTraffic } from "../../runtime/api/files.js";
 import type { Check, Operation } from "../../runtime/api/operations.js";
 import { type Sent, send } from "../../runtime/encoding/file-sources.js";
@@ -72,10 +72,10 @@ export class Bodies {
 /** Contents that are sent ahead for one transaction. */
 export class SentContents {
   readonly #bodies: Bodies;
-  readonly #cluster: () => Promise<Cluster>;
+  readonly #cluster: () => Promise<ReturningCluster>;
   readonly #sent: Sent[] = [];
 
-  constructor(bodies: Bodies, cluster: () => Promise<Cluster>) {
+  constructor(bodies: Bodies, cluster: () => Promise<ReturningCluster>) {
     this.#bodies = bodies;
     this.#cluster = cluster;
   }

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { OPEN_RULES, type OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Task, Verification } from "../../runtime/api/cluster/repair.js";
 import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
@@ -21,8 +21,8 @@ export type { OpenOptions };
 type OpenFlags = OpenOptions & { retain?: number; retainChanges?: number };
 
 /** Opens a cluster in this process. */
-export async function open(flags: OpenFlags): Promise<Cluster> {
-  return (await import("../../runtime/client.js")).open(openOptionsIn(flags));
+export async function open(flags: OpenFlags): Promise<ReturningCluster> {
+  return (await import("../../runtime/client.js")).open({ ...openOptionsIn(flags), aborts: "return" });
 }
 
 /** `registerCa` is a file here, and the other flags of a command may be among the options. */
@@ -35,7 +35,7 @@ export function openOptionsIn({ registerCa: file, retain, retainChanges, ...flag
 }
 
 /** Connects to a running cluster, or to keys in etcd or a database. Loads less than `open`. */
-export async function connect(url: string): Promise<Cluster> {
+export async function connect(url: string): Promise<ReturningCluster> {
   if (isStoreUrl(url)) return (await import("../../runtime/open-url.js")).openAsCluster(url, optionsFor(url));
   return (await import("../../runtime/connect-link.js")).connectLink(url, credentialsFor(url));
 }
@@ -79,7 +79,7 @@ export type RegisterFlags = Pick<OpenOptions, "register" | "registerCa">;
 /** Runs something on a running cluster, or on one in a folder, which is open for as long as that takes. */
 export async function withCluster<T>(
   place: string | undefined,
-  use: (cluster: Cluster) => Promise<T>,
+  use: (cluster: ReturningCluster) => Promise<T>,
   flags: RegisterFlags = {},
   call?: string,
 ): Promise<T> {
@@ -106,7 +106,7 @@ export async function withBackupSource<T>(
     const task: Task = { what: "backup", done: 0, of: 0 };
     return use({ backup: () => salvage(place, task, printWarning), task: async () => task });
   }
-  const sourceOf = (cluster: Cluster): BackupSource => ({
+  const sourceOf = (cluster: ReturningCluster): BackupSource => ({
     backup: () => cluster.backup(),
     task: async () => (await cluster.status()).tasks?.find(({ what }) => what === "backup"),
   });
@@ -123,7 +123,11 @@ export function folderInUse(error: AyesError, folder: string, call?: string): Pr
   );
 }
 
-async function openFolder(folder: string, { register, registerCa }: RegisterFlags, call?: string): Promise<Cluster> {
+async function openFolder(
+  folder: string,
+  { register, registerCa }: RegisterFlags,
+  call?: string,
+): Promise<ReturningCluster> {
   requireSchemaFits(folder);
   const { requireCluster } = await import("../../runtime/engines/cluster/maintenance/folder-checks.js");
   requireCluster(folder);

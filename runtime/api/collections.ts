@@ -1,9 +1,10 @@
 /** A typed view of the keys that share a prefix: orders, users, stock. */
 
-import type { DelOptions, Key, PutOptions, Result } from "./operations.js";
+import type { Aborts, CallResult, WriteResult } from "./aborts.js";
+import type { DelOptions, Key, PutOptions } from "./operations.js";
 import type { OptionRules } from "./option-rules.js";
 import type { ReadOptions, ReadResult, ScanPage } from "./reads.js";
-import type { ClearOptions, FunctionOptions, FunctionResult } from "./transactions.js";
+import type { ClearOptions, FunctionOptions } from "./transactions.js";
 import type { Watch, WatchEvent, WatchOptions } from "./watches.js";
 
 /**
@@ -92,28 +93,28 @@ interface ReadingCollection<T> {
  * is read, the schema's output is what gets stored, and a mismatch rejects with `invalid`. Without a schema, the type
  * is not checked at run time.
  */
-export interface Collection<T, Input = T> extends ReadingCollection<T> {
+export interface Collection<T, Input = T, Mode extends Aborts = "throw"> extends ReadingCollection<T> {
   /** Reads one entry. `value` is undefined if it does not exist. */
   get(id: CollectionId, options?: ReadOptions): Promise<ReadResult<T>>;
   /** Sets one entry, in its own transaction. */
-  put(id: CollectionId, value: Input, options?: PutOptions): Promise<Result>;
-  /** Atomically replaces a value with `change(value)`. `change` may run several times. */
+  put(id: CollectionId, value: Input, options?: PutOptions): Promise<WriteResult<Mode>>;
+  /** Atomically replaces a value with `change(value)`, and resolves with the new value. `change` may run several times. */
   update(
     id: CollectionId,
     change: (value: T | undefined) => Input | Promise<Input>,
     options?: FunctionOptions,
-  ): Promise<FunctionResult<T>>;
+  ): Promise<CallResult<T, Mode>>;
   /** Deletes one entry, in its own transaction. */
-  del(id: CollectionId, options?: DelOptions): Promise<Result>;
-  /** Deletes all entries, or those in a range, 1,000 per transaction. The `value` of the result is their number. */
-  clear(query?: CollectionQuery, options?: ClearOptions): Promise<FunctionResult<number>>;
+  del(id: CollectionId, options?: DelOptions): Promise<WriteResult<Mode>>;
+  /** Deletes all entries, or those in a range, 1,000 per transaction. Resolves with their number. */
+  clear(query?: CollectionQuery, options?: ClearOptions): Promise<CallResult<number, Mode>>;
   /** Reads one page of entries from a consistent snapshot. Skipping over 10,000 keys or 4 MiB of nested collections takes further snapshots. */
   scan(query?: CollectionQuery, options?: ReadOptions): Promise<CollectionPage<T>>;
   /** Iterates over the committed changes of this collection, in commit order. */
   watch(options?: Omit<WatchOptions, "prefix">): CollectionWatch<T>;
 }
 
-/** A `Collection` or a `ThrowingCollection`. `t.collection()` accepts both. */
+/** A `Collection` of any store, as `t.collection()` takes it. */
 export type AnyCollection<T, Input> = Pick<Collection<T, Input>, "key" | "get"> & {
   put(id: CollectionId, value: Input): Promise<unknown>;
 };

@@ -18,11 +18,8 @@ export type ConnectOptions = {
   stores?: Stores | undefined;
   /** Receives warnings about the participants and about background work. Default: none. */
   log?: Log | undefined;
-  /**
-   * How a transaction that did not commit is reported: `"return"` resolves with a result whose `outcome` you must
-   * check, and `"throw"` rejects with an `AyesError`. Default: `"return"`.
-   */
-  aborts?: "return" | undefined;
+  /** With `"throw"`, the default, a write that did not commit, or may not have, rejects. With `"return"`, it resolves with its `outcome`. */
+  aborts?: "throw" | undefined;
 };
 
 export const CONNECT_RULES: OptionRules<ConnectOptions> = {
@@ -32,5 +29,5 @@ export const CONNECT_RULES: OptionRules<ConnectOptions> = {
   key: "checked",
   stores: "checked",
   log: "function",
-  aborts: "checked",
+  aborts: ["throw", "return"],
 };

@@ -56,19 +56,16 @@ function mayHaveWritten(why: Why): boolean {
   return HANDLING[reasonOf(why) ?? why.code]?.mayHaveWritten === true;
 }
 
-/**
- * The error that Ayes throws and rejects with. Branch on `code` or `kind`, not on `message`. A transaction that does not commit
- * is reported as a result, and becomes an `AyesError` only with the option `aborts: "throw"`.
- */
+/** The error that Ayes throws and rejects with. Branch on `code` or `kind`, not on `message`. */
 export class AyesError extends Error {
   override readonly name = "AyesError";
   /** The error code. Codes are stable between releases, and messages are not. */
   readonly code: ErrorCode;
   /** The code and the facts that are known, such as the key, the node or the conflicting transaction. */
   readonly why: Why;
-  /** With `aborts: "throw"`: `aborted` if nothing was written, `unknown` if the transaction may have committed. */
+  /** For a transaction that has failed: `aborted` if nothing was written, `unknown` if the transaction may have committed. */
   declare readonly outcome?: "aborted" | "unknown";
-  /** With `aborts: "throw"`: the transaction id, if one was assigned. Pass it to `outcome()` when the outcome is unknown. */
+  /** The id of a transaction that has failed, if one was assigned. Pass it to `outcome()` when the outcome is unknown. */
   declare readonly txn?: string;
 
   /** `detail` states the facts, and replaces the standard text for the code. Advice belongs in `about.next`. */

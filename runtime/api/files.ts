@@ -1,6 +1,7 @@
 /** Files: types and calls. */
 
-import type { Result, TransactOptions } from "./operations.js";
+import type { Aborts, WriteResult } from "./aborts.js";
+import type { TransactOptions } from "./operations.js";
 import type { OptionRules } from "./option-rules.js";
 import type { ReadOptions } from "./reads.js";
 
@@ -154,13 +155,13 @@ export interface TransactionFiles {
  * A path is relative, has 1 to 1,024 bytes, and contains no `.` or `..`
  * segment, empty segment or NUL. Bad input rejects with `invalid` or `too-large`, and nothing is written.
  */
-export interface Files {
+export interface Files<Mode extends Aborts = "throw"> {
   /** Creates or replaces a file atomically. Among the unconditional writes of one process, the last call wins. */
   write(
     path: string,
     source: FileSource | StagedContent,
     options?: WriteFileOptions & TransactOptions,
-  ): Promise<Result>;
+  ): Promise<WriteResult<Mode>>;
   /** Opens a file for reading. Rejects with `not-found` if it does not exist. */
   read(path: string, options?: ReadFileOptions): Promise<FileReading>;
   /** Returns the metadata of a file. Rejects with `not-found` if it does not exist. */
@@ -170,17 +171,17 @@ export interface Files {
   /** Iterates over all matching files, page by page. */
   listAll(query?: ListFilesQuery, options?: ReadOptions): AsyncIterable<FileStat>;
   /** Deletes a file. Rejects with `not-found` if it does not exist. */
-  delete(path: string, options?: TransactOptions): Promise<Result>;
+  delete(path: string, options?: TransactOptions): Promise<WriteResult<Mode>>;
   /**
    * Copies a file without transferring its content, and replaces the target if it exists. Rejects with `not-found` if
    * the source does not exist.
    */
-  copy(source: string, target: string, options?: TransactOptions): Promise<Result>;
+  copy(source: string, target: string, options?: TransactOptions): Promise<WriteResult<Mode>>;
   /**
    * Renames a file atomically, and replaces the target if it exists. Rejects with `not-found` if the source does not
    * exist.
    */
-  rename(source: string, target: string, options?: TransactOptions): Promise<Result>;
+  rename(source: string, target: string, options?: TransactOptions): Promise<WriteResult<Mode>>;
   /** Uploads content for use in a later transaction. Call `release()` if no transaction uses it. */
   stage(source: FileSource, options?: StageFileOptions): Promise<StagedContent>;
   /** Discards staged content. */

@@ -1,7 +1,7 @@
 /** Folders on a disk whose files change together with the keys of a cluster. */
 
+import type { Aborts, WriteResult } from "./aborts.js";
 import type { FileSource } from "./files.js";
-import type { Result } from "./operations.js";
 
 /** The status of an attached folder. */
 export type FolderStatus = {
@@ -77,7 +77,7 @@ export interface TransactionFolder {
  * Ordinary folders on the cluster's machine that take part in transactions. They stay attached across restarts. Only
  * one transaction at a time can change a folder, and the others abort with `conflict`.
  */
-export interface Folders {
+export interface Folders<Mode extends Aborts = "throw"> {
   /**
    * Attaches a folder under a name of 1 to 64 letters, digits, `.`, `_` or `-`. Rejects with `invalid` if `dir` is
    * missing, is not a folder, is a symbolic link, is not writable, overlaps the data folder, or is already attached.
@@ -93,5 +93,5 @@ export interface Folders {
    * reverted, and only one transaction can be undone. It is aborted if one of the files has changed since. Rejects with
    * `not-found` if there is nothing to undo.
    */
-  undo(name: string): Promise<Result>;
+  undo(name: string): Promise<WriteResult<Mode>>;
 }

@@ -18,7 +18,10 @@ export type Value = Json | Uint8Array;
  * A value that can be written: JSON that may also contain bytes. Nested bytes are read back as a `Uint8Array`, which
  * `JSON.stringify` writes as base64.
  */
-export type WritableValue = Value | readonly WritableValue[] | { readonly [name: string]: WritableValue | undefined };
+export type WritableValue =
+  Value | Fields | readonly WritableValue[] | { readonly [name: string]: WritableValue | undefined };
+/** Lets the value of an interface through, which has no index signature. The symbols exclude dates, functions, maps and sets. */
+type Fields = object & { [Symbol.toPrimitive]?: never; [Symbol.hasInstance]?: never; [Symbol.toStringTag]?: never };
 /**
  * Checks at compile time that values of type `T` can be stored. It accepts interfaces as well as object types. Parts
  * that are not JSON, such as functions, dates, maps and bigints, become `never`.
@@ -60,10 +63,11 @@ export type Operation<Written = WritableValue> =
  * A precondition that must hold when the transaction commits. If it does not, the transaction is aborted with
  * `check-failed`. The version of a key is the id of the transaction that last wrote it.
  */
-export type Check =
+export type Check<Compared = WritableValue> =
   | { key: Key; is: "exists" | "absent" }
-  | { key: Key; is: "equals"; value: Value }
-  | { key: Key; is: "version"; version: string }
+  | { key: Key; is: "equals"; value: Compared }
+  /** The version `undefined`, which a read reports for a missing key, requires that the key is absent. */
+  | { key: Key; is: "version"; version: string | undefined }
   /** No key in the range was added, changed or deleted since `scan()` returned this `range` and `version`. */
   | { range: Range; is: "rangeUnchanged"; version: string }
   | FileCheck;
@@ -117,7 +121,7 @@ export type DelOptions = TransactOptions & {
 };
 
 /**
- * The outcome of a transaction. An abort is a result, not an exception, so always check `outcome`.
+ * The outcome of a transaction, as a write reports it with `aborts: "return"`. Always check `outcome`.
  * - `committed`: the writes are durable. `position`, present if anything was written, is where a watch can continue.
  *   `existed` answers the `del()` option of that name.
  * - `aborted`: nothing was written, and nothing will be. `why` has the reason.
@@ -148,7 +152,7 @@ export type Proposal = {
   /** The writes of the transaction. */
   operations: readonly Operation<Value>[];
   /** The preconditions of the transaction. */
-  checks: readonly Check[];
+  checks: readonly Check<Value>[];
 };
 
 /**

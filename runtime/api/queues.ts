@@ -1,5 +1,6 @@
 /** The calls that send, run and inspect jobs. */
 
+import type { Aborts, CallResult } from "./aborts.js";
 import type { Schema } from "./collections.js";
 import type {
   JobCounts,
@@ -80,28 +81,21 @@ export type Drained = {
 /** Any queue that accepts `Input`, as `t.send()` and `t.cancel()` take it. */
 export type AnyQueue<Input = never> = { readonly name: string; readonly send: (data: Input) => unknown };
 
-/**
- * A typed job queue. Handlers receive `T`, and `send()` takes `Input`. Handlers return `Returned`. The other type arguments
- * depend on the store, and their defaults fit every store.
- */
+/** A typed job queue. Handlers receive `T`, and `send()` takes `Input`. Handlers return `Returned`. `Run` is the type of `job.transaction`. */
 export interface Queue<
   T = Value,
   Input = T,
   Run = JobTransactionCall,
-  Sent = unknown,
-  Planned = unknown,
-  Ended = unknown,
   Returned = unknown,
-  SentMany = unknown,
-  Tried = unknown,
+  Mode extends Aborts = "throw",
 > {
   readonly name: string;
-  /** Enqueues a job in its own transaction, or in yours with the option `transaction`. The value of the result is the job's id. */
-  send(data: Input, options?: SendOptions): Promise<Sent>;
-  /** Like `send()`, but the value of the result is undefined if the id was taken. Of concurrent calls with a free id, exactly one gets it. */
-  trySend(data: Input, options: TrySendOptions): Promise<Tried>;
-  /** Enqueues up to 10,000 jobs atomically. The value of the result has their ids, in the same order. */
-  sendMany(jobs: readonly JobToSend<Input>[], options?: SendManyOptions): Promise<SentMany>;
+  /** Enqueues a job in its own transaction, or in yours with the option `transaction`. Resolves with the job's id. */
+  send(data: Input, options?: SendOptions): Promise<CallResult<string, Mode>>;
+  /** Like `send()`, but resolves with undefined if the id was taken. Of concurrent calls with a free id, exactly one gets it. */
+  trySend(data: Input, options: TrySendOptions): Promise<CallResult<string | undefined, Mode>>;
+  /** Enqueues up to 10,000 jobs atomically. Resolves with their ids, in the same order. */
+  sendMany(jobs: readonly JobToSend<Input>[], options?: SendManyOptions): Promise<CallResult<string[], Mode>>;
   /** Pauses the queue for all workers. Once it has resolved, no job is claimed. Running jobs finish, and sends continue. */
   pause(): Promise<void>;
   /** Lets the workers of a paused queue claim jobs again. */
@@ -156,30 +150,25 @@ export interface Queue<
    * ended, if its wait of this name has ended, or if an event of this name is waiting already.
    */
   notify<Event>(id: string, name: string, value?: Sendable<Event>, options?: NotifyOptions): Promise<boolean>;
-  /** Enqueues a job at each time that matches a cron pattern. The value of the result is the next time. See the store's `schedule()`. */
-  schedule(pattern: string, options?: ScheduleOptions<Input>): Promise<Planned>;
+  /** Enqueues a job at each time that matches a cron pattern. Resolves with the next time. See the store's `schedule()`. */
+  schedule(pattern: string, options?: ScheduleOptions<Input>): Promise<CallResult<Date, Mode>>;
   /** Lists the stored schedules of this queue: first the unnamed one, and then the others by name. */
   schedules(): Promise<ScheduleInfo[]>;
-  /** Removes a schedule. The value of the result says whether there was one. Enqueued jobs are kept. */
-  unschedule(options?: UnscheduleOptions): Promise<Ended>;
+  /** Removes a schedule. Resolves with whether there was one. Enqueued jobs are kept. */
+  unschedule(options?: UnscheduleOptions): Promise<CallResult<boolean, Mode>>;
 }
 
 /** The methods of a store for job queues. */
-export interface Working<Run, Sent, Planned, Ended, SentMany = unknown, Tried = unknown> {
+export interface Working<Run, Mode extends Aborts> {
   /** Returns a typed queue. The type is not checked at run time. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`. */
-  queue<T = Value, Returned = unknown>(
-    name: string,
-  ): Queue<Stored<T>, QueueInput<T>, Run, Sent, Planned, Ended, Returned, SentMany, Tried>;
+  queue<T = Value, Returned = unknown>(name: string): Queue<Stored<T>, QueueInput<T>, Run, Returned, Mode>;
   /** Returns a typed queue. The schema validates the data of each job when it is sent, and parses it for the handler. */
-  queue<T, Input, Returned = unknown>(
-    name: string,
-    schema: Schema<Input, T>,
-  ): Queue<T, Input, Run, Sent, Planned, Ended, Returned, SentMany, Tried>;
+  queue<T, Input, Returned = unknown>(name: string, schema: Schema<Input, T>): Queue<T, Input, Run, Returned, Mode>;
   /**
-   * Enqueues a job in its own transaction. The value of the result is the job's id. To enqueue a job atomically with other writes,
+   * Enqueues a job in its own transaction. Resolves with the job's id. To enqueue a job atomically with other writes,
    * use the option `transaction`, or `t.send()`.
    */
-  send<T>(queue: string, data: Sendable<T>, options?: SendOptions): Promise<Sent>;
+  send<T>(queue: string, data: Sendable<T>, options?: SendOptions): Promise<CallResult<string, Mode>>;
   /**
    * Starts a worker that claims jobs from a queue and runs `handler` for each. Any number of workers in any number of
    * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
@@ -187,11 +176,11 @@ export interface Working<Run, Sent, Planned, Ended, SentMany = unknown, Tried = 
    */
   work<T = Value>(queue: string, handler: JobHandler<Stored<T>, Run>, options?: WorkOptions): JobWorker;
   /**
-   * Enqueues a job at each time that matches a cron pattern, such as `0 3 * * *` for 03:00 every day. The value of the result is the
+   * Enqueues a job at each time that matches a cron pattern, such as `0 3 * * *` for 03:00 every day. Resolves with the
    * next time. The call replaces the queue's schedule of the same `name`, so every instance can call it at startup. Times that were
    * missed while no worker was running produce one job in total.
    */
-  schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Sendable<T>>): Promise<Planned>;
-  /** Removes a schedule of a queue. The value of the result says whether there was one. Enqueued jobs are kept. */
-  unschedule(queue: string, options?: UnscheduleOptions): Promise<Ended>;
+  schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Sendable<T>>): Promise<CallResult<Date, Mode>>;
+  /** Removes a schedule of a queue. Resolves with whether there was one. Enqueued jobs are kept. */
+  unschedule(queue: string, options?: UnscheduleOptions): Promise<CallResult<boolean, Mode>>;
 }

@@ -74,9 +74,9 @@ export type ClearQuery = Omit<ScanQuery, "limit"> & {
 export type Entry<T = Value> = { key: Key; value: T; version: string };
 
 /** One page of a range, from a consistent snapshot. */
-export type ScanPage = Reading & {
+export type ScanPage<T = Value> = Reading & {
   /** The entries, in the order of their keys. */
-  entries: Entry[];
+  entries: Entry<T>[];
   /** The part of the range that this page covers, for a `rangeUnchanged` check. */
   range: Range;
   /** The version of that range, for a `rangeUnchanged` check. */

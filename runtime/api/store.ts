@@ -1,5 +1,6 @@
 /** What every place for keys can do: a cluster, etcd, or a database. */
 
+import type { Aborts, CallResult, WriteResult } from "./aborts.js";
 import type { Collection, CollectionName, Schema } from "./collections.js";
 import type { FileCheck, FileOperation, Files } from "./files.js";
 import type { Doubts } from "./in-doubt.js";
@@ -11,7 +12,6 @@ import type {
   Operation,
   OutcomeAnswer,
   PutOptions,
-  Result,
   Storable,
   TransactOptions,
   Value,
@@ -31,8 +31,7 @@ import type {
   Snapshot,
   SnapshotQuery,
 } from "./reads.js";
-import type { Committed, Throwing, ThrowingCollection } from "./throwing.js";
-import type { FunctionOptions, FunctionResult, Transaction } from "./transactions.js";
+import type { FunctionOptions, Transaction } from "./transactions.js";
 import type { UploadStorage, Uploads, UploadsOptions } from "./uploads.js";
 import type { Watching } from "./watches.js";
 
@@ -47,7 +46,7 @@ export type KeyOperation = Exclude<Operation, FileOperation>;
 /** A `Check` on a key or a range, not on a file. */
 export type KeyCheck = Exclude<Check, FileCheck>;
 /** Options of the reads of a `Store`. */
-export type StoreReadOptions = Pick<ReadOptions, "deadlineMs" | "signal">;
+export type StoreReadOptions = Pick<ReadOptions, "read" | "deadlineMs" | "signal">;
 /** Options of `transact()` in a `Store`. */
 export type StoreTransactOptions = Pick<TransactOptions, "id" | "deadlineMs" | "signal"> & {
   /** Preconditions for the commit, at most 1,000. If one fails, the transaction is aborted with `check-failed`. */
@@ -83,35 +82,33 @@ export type DashboardHandler = (request: Global<"Request">) => Promise<Global<"R
 export type StoreTransaction<Joined = NoStores> = Omit<Transaction<Joined>, "folder">;
 /** The callback of `transaction()` in a `Store`. It may be retried. See `TransactionFunction`. */
 export type StoreFunction<T, Joined = NoStores> = (t: StoreTransaction<Joined>) => Promise<T> | T;
-/** The `transaction` of a store, and that of one with `aborts: "throw"`. */
-type Run<Joined> = <T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOptions) => Promise<FunctionResult<T>>;
-type ThrowingRun<Joined> = <T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOptions) => Promise<T>;
+/** The `transaction` of a store. */
+type Run<Joined, Mode extends Aborts> = <T>(
+  work: StoreFunction<T, Joined>,
+  options?: StoreFunctionOptions,
+) => Promise<CallResult<T, Mode>>;
 
 /**
  * Transactions, keys, files and jobs, wherever they are stored. `join()` and `connect("etcd://...")` return a `Store`, and
  * every `Cluster` is one. Use this type for code that should work with all three.
+ *
+ * A write resolves only if it has committed, and otherwise rejects with an `AyesError`. Its `definite` says whether it is certain that
+ * nothing was written, and its `kind` says what to do.
  */
-export interface Store<Joined = NoStores>
+export interface Store<Joined = NoStores, Mode extends Aborts = "throw">
   extends AsyncDisposable,
     Watching,
-    Working<
-      Run<Joined>,
-      FunctionResult<string>,
-      FunctionResult<Date>,
-      FunctionResult<boolean>,
-      FunctionResult<string[]>,
-      FunctionResult<string | undefined>
-    > {
+    Working<Run<Joined, Mode>, Mode> {
   /** Lists and resolves in-doubt transactions. */
   readonly doubt: Doubts;
   /** Files that are stored with the keys, and commit together with them. */
-  readonly files: Files;
+  readonly files: Files<Mode>;
   /** Reads one key. `value` is undefined if the key does not exist. */
   get<T = Value>(key: Key, options?: StoreReadOptions): Promise<ReadResult<T>>;
   /** Reads up to 1,000 keys from one consistent snapshot. */
-  read(keys: readonly Key[], options?: StoreReadOptions): Promise<ReadResult[]>;
+  read<T = Value>(keys: readonly Key[], options?: StoreReadOptions): Promise<ReadResult<T>[]>;
   /** Reads one page of a range from a consistent snapshot. Pass the page's `next` to get the following page. */
-  scan(query?: ScanQuery, options?: StoreReadOptions): Promise<ScanPage>;
+  scan<T = Value>(query?: ScanQuery, options?: StoreReadOptions): Promise<ScanPage<T>>;
   /** Iterates over all entries of a range, page by page. Each page is its own snapshot, unless `oneMoment` is set. */
   scanAll<T = Value>(
     query?: ScanQuery,
@@ -121,49 +118,49 @@ export interface Store<Joined = NoStores>
   snapshot(query: SnapshotQuery, options?: StoreReadOptions): Promise<Snapshot>;
   /** Reads one page of the keys in a range, like `scan()` but without the values. */
   keys(query: ScanQuery, options?: StoreReadOptions): Promise<KeyPage>;
-  /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */
+  /** Returns the keys that start with `prefix`, in order. `limit` is 1 to 10,000. Without it, 10,000 keys or more reject with `too-large`. */
   keys(prefix?: Key, limit?: number): Promise<Key[]>;
   /**
    * Runs a transaction function, and commits all of its writes or none: keys, jobs, and the work in every database that
-   * it enlists with `t.join()`.
+   * it enlists with `t.join()`. Resolves with the function's return value.
    *
    * **The function may run several times.** It is retried with random backoff after a conflict, or when a database was
-   * unavailable. After `maxAttempts` or `deadlineMs`, the last abort is the result. If the function throws, nothing is
+   * unavailable. After `maxAttempts` or `deadlineMs`, the call rejects with the last abort. If the function throws, nothing is
    * written and the call rejects with that error. Transactions cannot be nested.
    */
   transaction<T, Given = unknown>(
     work: StoreFunction<T, Joined>,
     options?: Inferring<StoreFunctionOptions, Given>,
-  ): Promise<FunctionResult<TransactionValue<T, Given>>>;
+  ): Promise<CallResult<TransactionValue<T, Given>, Mode>>;
   /**
    * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
-   * As in `transaction()`, `change` may run several times. The `value` of the result is the new value.
+   * As in `transaction()`, `change` may run several times. Resolves with the new value.
    */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
     options?: StoreFunctionOptions,
-  ): Promise<FunctionResult<New>>;
+  ): Promise<CallResult<New, Mode>>;
   /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
-  collection<T = Value>(name: CollectionName): Collection<T, Storable<T>>;
+  collection<T = Value>(name: CollectionName): Collection<T, Storable<T>, Mode>;
   /**
    * Returns a typed view of the keys that start with `name`. The schema validates every value that is written or read.
    */
-  collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): Collection<T, Input>;
+  collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): Collection<T, Input, Mode>;
   /** Sets one key, in its own transaction. */
-  put<T>(key: Key, value: Storable<T>, options?: StorePutOptions): Promise<Result>;
+  put<T>(key: Key, value: Storable<T>, options?: StorePutOptions): Promise<WriteResult<Mode>>;
   /** Deletes one key, in its own transaction. Deleting a key that does not exist also commits. */
-  del(key: Key, options?: StoreDelOptions): Promise<Result>;
+  del(key: Key, options?: StoreDelOptions): Promise<WriteResult<Mode>>;
   /**
-   * Deletes all keys with a prefix or in a range. The `value` of the result is their number. This is not atomic,
+   * Deletes all keys with a prefix or in a range, and resolves with their number. This is not atomic,
    * because it deletes the keys in batches. Use `t.clear()` to delete all or none.
    */
-  clear(query: ClearQuery, options?: StoreClearOptions): Promise<FunctionResult<number>>;
+  clear(query: ClearQuery, options?: StoreClearOptions): Promise<CallResult<number, Mode>>;
   /**
    * Commits a list of operations atomically. Each key may appear in only one operation. Bad input rejects with
    * `invalid` or `too-large`, and nothing is written.
    */
-  transact(operations: readonly Operation[], options?: StoreTransactOptions): Promise<Result>;
+  transact(operations: readonly Operation[], options?: StoreTransactOptions): Promise<WriteResult<Mode>>;
   /** Looks up the outcome of a transaction by its id or idempotency key. Use it after the outcome `unknown`. */
   outcome(txn: string): Promise<OutcomeAnswer>;
   /** Returns the metrics in the Prometheus text format, to serve from your own `/metrics` endpoint. */
@@ -184,64 +181,5 @@ export interface Store<Joined = NoStores>
   close(): Promise<void>;
 }
 
-/**
- * A `Store` with `aborts: "throw"`. A transaction that did not commit, or may not have, rejects with an `AyesError`.
- */
-export interface ThrowingStore<Joined = NoStores>
-  extends Omit<
-      Store,
-      | "files"
-      | "transaction"
-      | "update"
-      | "collection"
-      | "put"
-      | "del"
-      | "clear"
-      | "transact"
-      | "queue"
-      | "send"
-      | "work"
-      | "schedule"
-      | "unschedule"
-    >,
-    Working<ThrowingRun<Joined>, string, Date, boolean, string[], string | undefined> {
-  /** Files that are stored with the keys, and commit together with them. */
-  readonly files: Throwing<Files>;
-  /**
-   * Runs a transaction function, commits all of its writes or none, and resolves with the function's return value.
-   * **The function may run several times.** Rejects with an `AyesError` if the transaction did not commit or its
-   * outcome is unknown, and with the function's own error if it throws.
-   */
-  transaction<T, Given = unknown>(
-    work: StoreFunction<T, Joined>,
-    options?: Inferring<StoreFunctionOptions, Given>,
-  ): Promise<TransactionValue<T, Given>>;
-  /**
-   * Atomically replaces the value of a key with `change(value)`, and resolves with the new value. `change` may run
-   * several times.
-   */
-  update<Old = Value, New = Old>(
-    key: Key,
-    change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
-    options?: StoreFunctionOptions,
-  ): Promise<New>;
-  /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
-  collection<T = Value>(name: CollectionName): ThrowingCollection<T, Storable<T>>;
-  /**
-   * Returns a typed view of the keys that start with `name`. The schema validates every value that is written or read.
-   */
-  collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): ThrowingCollection<T, Input>;
-  /** Sets one key, in its own transaction. Rejects unless it has committed. */
-  put<T>(key: Key, value: Storable<T>, options?: StorePutOptions): Promise<Committed>;
-  /** Deletes one key, in its own transaction. Rejects unless it has committed. */
-  del(key: Key, options?: StoreDelOptions): Promise<Committed>;
-  /**
-   * Deletes all keys with a prefix or in a range, and resolves with their number. This is not atomic: see `t.clear()`.
-   */
-  clear(query: ClearQuery, options?: StoreClearOptions): Promise<number>;
-  /**
-   * Commits a list of operations atomically. Each key may appear in only one operation. Rejects unless it has
-   * committed.
-   */
-  transact(operations: readonly Operation[], options?: StoreTransactOptions): Promise<Committed>;
-}
+/** A `Store` with `aborts: "return"`. Each write resolves with a result whose `outcome` you must check. */
+export type ReturningStore<Joined = NoStores> = Store<Joined, "return">;

@@ -22,9 +22,9 @@ export interface Transaction<Joined = NoStores> {
   /** Reads one key. `value` is undefined if it does not exist. A transaction can read at most 1,000 keys and pages. */
   get<T = Value>(key: Key): Promise<ReadResult<T>>;
   /** Reads several keys in one request. */
-  read(keys: readonly Key[]): Promise<ReadResult[]>;
+  read<T = Value>(keys: readonly Key[]): Promise<ReadResult<T>[]>;
   /** Reads one page of a range. The transaction is retried if a key in that page's range changes before the commit. */
-  scan(query?: ScanQuery): Promise<ScanPage>;
+  scan<T = Value>(query?: ScanQuery): Promise<ScanPage<T>>;
   /** Iterates over all entries of a range, page by page. */
   scanAll<T = Value>(query?: ScanQuery): AsyncIterable<Entry<T>>;
   /** Reads one page of the keys in a range, without their values. */
@@ -130,7 +130,7 @@ export type FunctionOptions = {
 export type ClearOptions = Omit<FunctionOptions, "id" | "keepMs">;
 
 /**
- * The outcome of a transaction function. An abort is a result, not an exception, so always check `outcome`.
+ * The outcome of a transaction function with `aborts: "return"`. Always check `outcome`.
  * - `committed`: `value` is what the function returned. A read-only transaction has no `txn`.
  * - `aborted`: no attempt wrote anything. `why` says why the last attempt failed.
  * - `unknown`: the transaction may have committed. Call `outcome(txn)` to find out.

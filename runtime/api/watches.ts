@@ -23,21 +23,21 @@ export type WatchOptions = {
 };
 
 /** The changes of one committed transaction. The object is frozen, because watchers in one process may share it. */
-export type WatchEvent = {
+export type WatchEvent<T = Value> = {
   /** Pass this as `since` to resume after this event. */
   readonly position: string;
   /** The transaction id. */
   readonly txn: string;
   /** The changed keys. `value` is undefined for a deleted key. */
-  readonly changes: readonly { readonly key: Key; readonly value: Value | undefined }[];
+  readonly changes: readonly { readonly key: Key; readonly value: T | undefined }[];
 };
 
 /** An async iterator over committed changes. It ends when you stop it, or when the cluster is closed. */
-export interface Watch extends AsyncIterableIterator<WatchEvent> {
+export interface Watch<T = Value> extends AsyncIterableIterator<WatchEvent<T>> {
   /** Resolves with the starting position once the watch has started. No later commit is missed. */
   readonly started: Promise<string>;
   /** Stops the watch. Leaving a `for await` loop does the same. */
-  return(): Promise<IteratorResult<WatchEvent>>;
+  return(): Promise<IteratorResult<WatchEvent<T>>>;
 }
 
 /** The query of `changes()`. */
@@ -63,7 +63,7 @@ export interface Watching {
    * Iterating rejects with `watch-too-old` if the next change is no longer retained, with `invalid` for a position of
    * another cluster, and with `no-cluster` if a different cluster now answers at the address.
    */
-  watch(options?: WatchOptions): Watch;
+  watch<T = Value>(options?: WatchOptions): Watch<T>;
   /** Long-polls for one page of changes. Without `since`, it returns only the current position. */
   changes(query?: ChangesQuery): Promise<ChangesPage>;
 }

@@ -1,7 +1,4 @@
-/**
- * Keeps promises without listeners from ending the program. Node ends it for an unhandled rejection, but a program may
- * await a result late or never, so every promise that the package hands out goes through here.
- */
+/** Decides who hears of a rejection that has no listener: Node, or only the transaction or job to which the call belongs. */
 
 import { completeMessage } from "../api/errors.js";
 
@@ -16,21 +13,31 @@ export function handled<T>(promise: Promise<T>): Promise<T> {
   return promise;
 }
 
-/** Like `handled`, for a promise that goes to the application: the message of its error is completed before any listener runs. */
-export function handedOut<T>(promise: Promise<T>): Promise<T> {
+/** Like `handled`, for a call of the application whose failure its transaction or job reports. The error's message is completed. */
+export function accountedFor<T>(promise: Promise<T>): Promise<T> {
   Promise.prototype.then.call(promise, undefined, completeMessage);
   return promise;
 }
 
+/** Returns a new promise for the application, so that Node reports a rejection which it ignores. The error's message is completed. */
+export function handedOut<T>(promise: Promise<T>): Promise<T> {
+  return promise.catch(rethrowCompleted);
+}
+
+function rethrowCompleted(error: unknown): never {
+  completeMessage(error);
+  throw error;
+}
+
 /**
- * Returns a view of an object for the application, whose methods return handled promises. `wrappers` are called in place of the
+ * Returns a view of an object, whose methods pass their promises through `handle`. `wrappers` are called in place of the
  * methods that they wrap, and `take` can replace the arguments. The object itself is not changed, so calls among its own methods cost
  * nothing more.
  */
 export function facadeOf<Owner extends object>(
   owner: Owner,
   wrappers: Methods = {},
-  handle = handedOut,
+  handle = accountedFor,
   take = (_method: string | symbol, asked: unknown[]): unknown[] => asked,
 ): Owner {
   const facade = Object.create(owner) as Owner;
@@ -43,7 +50,7 @@ export function facadeOf<Owner extends object>(
 
 function handledAnswer(answer: unknown, handle: typeof handled): unknown {
   if (answer instanceof Promise) return handle(answer);
-  return isIterator(answer) ? facadeOf(answer) : answer;
+  return isIterator(answer) ? facadeOf(answer, {}, handle) : answer;
 }
 
 function isIterator(answer: unknown): answer is object {

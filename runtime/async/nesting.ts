@@ -21,8 +21,6 @@ export class Scope {
   hasReturned = false;
   /** The unhandled rejections of its code since `watchRejections`. */
   readonly rejections: unknown[] = [];
-  /** The keys and files that its code has written through a store instead of `t`. */
-  readonly outerWrites: string[] = [];
   #leaveDomain: (() => void) | undefined;
 
   run<T>(work: () => T): T {
@@ -74,6 +72,6 @@ export function requireOutside(): void {
   if (!isInside()) return;
   throw new AyesError(
     "invalid",
-    "transactions cannot be nested. Inside a transaction function, use the methods of its argument `t`",
+    "transactions cannot be nested. Inside a transaction function, use the methods of its argument `t`, or make the call in t.afterCommit()",
   );
 }

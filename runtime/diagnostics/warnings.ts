@@ -7,9 +7,7 @@ import { reportOf } from "../support/thrown-values.js";
 export type WarningCode =
   | "AYES_JOB"
   | "AYES_AFTER_COMMIT"
-  | "AYES_OVERLOOKED"
   | "AYES_OPTION"
-  | "AYES_OUTER_WRITE"
   | "AYES_LOG"
   | "AYES_PARTICIPANT"
   | "AYES_CLIENT"

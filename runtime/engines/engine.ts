@@ -5,7 +5,7 @@
  */
 
 import type { ProtocolName } from "../../actors/transaction.js";
-import type { Cluster } from "../api/cluster/cluster.js";
+import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type { Constraining } from "../api/cluster/constraints.js";
 import type { Turns } from "../api/cluster/turns.js";
 import type { Key } from "../api/composite-keys.js";
@@ -15,7 +15,7 @@ import type { FileTraffic } from "../api/files.js";
 import type { Doubts } from "../api/in-doubt.js";
 import type { Check, Operation, OutcomeAnswer, Result, TransactOptions, Value } from "../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
-import type { Store } from "../api/store.js";
+import type { ReturningStore } from "../api/store.js";
 import type { ChangesPage, ChangesQuery } from "../api/watches.js";
 import type { Outages } from "../diagnostics/outages.js";
 import type { JobChange, JobStore, KeyAccess } from "../jobs/job-store.js";
@@ -52,13 +52,13 @@ export type Capabilities = {
   functionFiles?: (current: () => Branches | undefined) => FunctionFiles;
   /** The attached folders that `t.folder` can enlist. */
   folders?: AttachedFolders | undefined;
-  constraints?: Constraining;
+  constraints?: Constraining<"return">;
   /** Queues for contended keys. */
   turns?: Turns;
   /** For an engine without `turns`: queues this process behind others that want these keys. Returns undefined if it cannot. */
   lockTurn?: (keys: readonly string[]) => TurnLock | undefined;
   /** Counts keys without reading them. */
-  count?: Cluster["count"];
+  count?: ReturningCluster["count"];
   /** Lists the first keys with a prefix, from one snapshot, even if their values fill several pages. */
   listKeys?: (prefix?: Key, limit?: number) => Promise<Key[]>;
   /** Reads all keys from one snapshot. `scope` is the id of the data. A cluster exports through its backups instead. */
@@ -142,8 +142,8 @@ export interface ClusterEngine extends Engine {
 }
 
 /** The calls that inspect and operate a cluster. It is a plain object, so it can be copied with a spread. */
-export type ClusterAdmin = Pick<Store, "metrics"> &
-  Omit<Cluster, keyof Store | keyof Constraining | OfEveryCluster | "traffic">;
+export type ClusterAdmin = Pick<ReturningStore, "metrics"> &
+  Omit<ReturningCluster, keyof ReturningStore | keyof Constraining<"return"> | OfEveryCluster | "traffic">;
 
 /** Checks a transaction for an engine without nodes, which has no commit protocol to choose. */
 export function checkWithoutProtocol(

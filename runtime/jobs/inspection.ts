@@ -5,7 +5,7 @@ import type { JobInfo, JobState } from "../api/jobs.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { FollowedFailure, SagaInfo, Undoing } from "../api/sagas.js";
-import type { Store } from "../api/store.js";
+import type { ReturningStore } from "../api/store.js";
 import { decodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { checkChoice } from "../validation/expectations.js";
@@ -44,7 +44,7 @@ export type Selection = GivenFilter & {
 };
 
 type JobValues = { id: string; data?: Value; result?: Value | undefined; undoing?: Undoing };
-type Inspected = Pick<Store, "queue">;
+type Inspected = Pick<ReturningStore, "queue">;
 /** Writes a parameter as the caller would type it, so that advice fits both the command line and the HTTP API. */
 type Spelling = (parameter: string, value: string) => string;
 

@@ -7,6 +7,7 @@ import { LIMITS } from "../api/limits.js";
 import type { Log } from "../api/log.js";
 import type { StoreTransaction } from "../api/store.js";
 import type { FunctionEnd } from "../api/transactions.js";
+import type { OnRollback } from "../participants/database/undo-log.js";
 import { inUnits } from "../support/text.js";
 import type { PendingCommits } from "./commits/pending-commits.js";
 import type { JobChange, JobStore, JobTransaction, JobWriter, NewJob, Withdrawal } from "./job-store.js";
@@ -37,8 +38,6 @@ type AttemptEnd = FunctionEnd<unknown> | { thrown: unknown };
 
 /** The `keepMs` of `t.cancel()` is known only when the changes are written. */
 type Change = JobChange | { kind: "cancel"; queue: string; id: string; keepMs?: undefined };
-/** See `Branches.onRollback`. */
-type OnRollback = (undo: (isAlone: boolean) => void) => void;
 
 export class JobDraft {
   /** The jobs of the store whose transaction this is. */
@@ -46,7 +45,6 @@ export class JobDraft {
   readonly #changes: Change[] = [];
   readonly #undone = new Set<Change>();
   readonly #onRollback: OnRollback;
-  #isAmbiguous = false;
   #heapBytes = 0;
   /** The data that is certain to be written to keys. A job with a chosen id may be a duplicate, and an event may be dropped. */
   #keyBytes = 0;
@@ -101,17 +99,12 @@ export class JobDraft {
   }
 
   /** The withdrawal and the `sends` take their place at once, and are dropped if `check` rejects. That check cannot see the earlier changes. */
-  async withdraw(
-    withdrawal: Withdrawal,
-    sends: readonly JobChange[],
-    check: () => Promise<void>,
-    hasKeyWrites: () => boolean,
-  ): Promise<void> {
+  async withdraw(withdrawal: Withdrawal, sends: readonly JobChange[], check: () => Promise<void>): Promise<void> {
     if (this.#changes.some((one) => !this.#undone.has(one) && touches(one, withdrawal))) throw withdrawal.refusal();
     const start = this.#changes.length;
     this.#unchecked += 1;
     try {
-      for (const change of [withdrawal, ...sends]) this.addUndoable(change, hasKeyWrites);
+      for (const change of [withdrawal, ...sends]) this.addUndoable(change);
       await check();
     } catch (error) {
       for (const change of [withdrawal, ...sends]) if (this.#changes.includes(change, start)) this.#undone.add(change);
@@ -126,14 +119,12 @@ export class JobDraft {
     this.addUndoable({ kind: "send", job: eventJob(namedQueue(queue).name, event) });
   }
 
-  /** If the change may belong to rows of another database or to keys, which stay, then neither keeping it nor dropping it is safe. */
-  addUndoable(change: Change, mayBelongToKeys?: () => boolean): void {
+  addUndoable(change: Change): void {
     const keyBytes = this.#reserve(change);
     this.#changes.push(change);
-    this.#onRollback((isAlone) => {
+    this.#onRollback(() => {
       if (!this.#undone.has(change)) this.#keyBytes -= keyBytes;
-      if (isAlone && !mayBelongToKeys?.()) this.#undone.add(change);
-      else this.#isAmbiguous = true;
+      this.#undone.add(change);
     });
   }
 
@@ -186,7 +177,6 @@ export class JobDraft {
 
   /** Returns undefined if there is nothing to wait for. */
   write(sink: JobSink, t: JobTransaction): Promise<void> | undefined {
-    if (this.#isAmbiguous) throw ambiguousRollback();
     this.requireChecked();
     this.#written = this.#changes.length;
     if (this.#named.length > 0)
@@ -223,12 +213,6 @@ function keepsRecipient(change: Change, index: number, changes: readonly Change[
 function tooLarge(limit: string): AyesError {
   const detail = `the jobs, events and cancellations of the transaction exceed ${limit}. This call had no effect`;
   return new AyesError("too-large", detail, { next: "use several transactions" });
-}
-
-function ambiguousRollback(): AyesError {
-  const detail =
-    "t.send(), t.cancel(), t.notify() or uploads was called inside a savepoint, which only one of the transaction's databases has rolled back, while its keys and other databases keep their writes. Nothing was written";
-  return new AyesError("invalid", detail, { next: "make the call after the nested transaction has ended" });
 }
 
 /** The draft of a transaction function's argument. The public type of `t` does not show it. */

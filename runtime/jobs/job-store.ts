@@ -9,7 +9,7 @@ import type { Value as Encoded } from "../../actors/transaction.js";
 import type { AyesError } from "../api/errors.js";
 import type { JobCounts, JobError, JobState, RateLimit } from "../api/jobs.js";
 import type { SagaInfo } from "../api/sagas.js";
-import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
+import type { KeyOperation, ReturningStore, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import type { Branches } from "../participants/branches.js";
 import type { KeyBranch } from "../participants/database/adapter.js";
@@ -135,7 +135,7 @@ export interface JobWriter {
 }
 
 /** The keys of the engine. Schedules are keys in every engine. */
-export type KeyAccess = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch"> & {
+export type KeyAccess = Pick<ReturningStore, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch"> & {
   /** Counts the keys with a prefix without reading them, where the engine can. */
   readonly count?: ((prefix: string) => Promise<number>) | undefined;
   /** Whether the clocks of the writer and the reader decide when a key has expired, instead of one clock in the engine. */

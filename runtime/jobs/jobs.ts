@@ -2,7 +2,7 @@
 
 import { AyesError } from "../api/errors.js";
 import type { Log } from "../api/log.js";
-import type { Store } from "../api/store.js";
+import type { ReturningStore } from "../api/store.js";
 import { within } from "../async/deadline.js";
 import type { Outages } from "../diagnostics/outages.js";
 import type { JobSink } from "./job-draft.js";
@@ -101,6 +101,6 @@ export class Jobs implements JobSink {
 }
 
 /** The jobs of a store, for commands and servers. The public type of a store does not show them. */
-export function jobsIn(store: Pick<Store, "queue">): Jobs {
+export function jobsIn(store: Pick<ReturningStore, "queue">): Jobs {
   return (store as typeof store & { readonly jobs: Jobs }).jobs;
 }

@@ -1,6 +1,6 @@
 /** All queues with their statistics, as the dashboard lists them, and the search for a job whose queue is unknown. */
 
-import type { Store } from "../api/store.js";
+import type { ReturningStore } from "../api/store.js";
 import type { QueueStats } from "./job-store.js";
 import { jobsIn } from "./jobs.js";
 import { readSchedules } from "./schedule-keys.js";
@@ -10,7 +10,7 @@ import { checkJobId } from "./validation.js";
 export type QueueOverview = QueueStats & { expiredLeases: number };
 
 /** With `job`, only the queues that have a job with this id, in any state. */
-export async function overviewOf(inspected: Pick<Store, "queue">, job?: unknown): Promise<QueueOverview[]> {
+export async function overviewOf(inspected: Pick<ReturningStore, "queue">, job?: unknown): Promise<QueueOverview[]> {
   const jobs = jobsIn(inspected);
   const id = job === undefined ? undefined : checkJobId(job);
   const all = await jobs.stats.read();
@@ -22,7 +22,7 @@ export async function overviewOf(inspected: Pick<Store, "queue">, job?: unknown)
 }
 
 /** The queues that have unfinished jobs or a schedule, or are paused. */
-export async function activeQueuesOf(inspected: Pick<Store, "queue">): Promise<QueueStats[]> {
+export async function activeQueuesOf(inspected: Pick<ReturningStore, "queue">): Promise<QueueStats[]> {
   const { stats, keys } = jobsIn(inspected);
   const [queues, schedules] = await Promise.all([stats.read(), readSchedules(keys)]);
   const scheduled = new Set(schedules.map(({ queue }) => queue));
@@ -32,6 +32,6 @@ export async function activeQueuesOf(inspected: Pick<Store, "queue">): Promise<Q
   );
 }
 
-export async function queueNamesOf(inspected: Pick<Store, "queue">): Promise<string[]> {
+export async function queueNamesOf(inspected: Pick<ReturningStore, "queue">): Promise<string[]> {
   return (await jobsIn(inspected).stats.read()).map(({ queue }) => queue);
 }

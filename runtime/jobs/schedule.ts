@@ -8,7 +8,7 @@ import { Cron } from "croner";
 import { AyesError } from "../api/errors.js";
 import { DEDUPLICATION_MS, LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
-import type { Store, StoreTransaction } from "../api/store.js";
+import type { ReturningStore, StoreTransaction } from "../api/store.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf } from "../support/thrown-values.js";
 import {
@@ -69,7 +69,7 @@ export async function unschedule(t: StoreTransaction, which: ScheduleName): Prom
 }
 
 /** Sends the job of a schedule that is due. After its last time a schedule ends. */
-export async function fire(keys: Pick<Store, "transaction">, found: StoredSchedule): Promise<void> {
+export async function fire(keys: Pick<ReturningStore, "transaction">, found: StoredSchedule): Promise<void> {
   const ended = await keys.transaction(async (t) => {
     const [stored, data, options] = await t.read([planKey(found), scheduleDataKey(found), scheduleOptionsKey(found)]);
     // Another process was first, or the schedule has changed.

@@ -7,7 +7,7 @@ import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Undoing } from "../api/sagas.js";
-import type { Store } from "../api/store.js";
+import type { ReturningStore } from "../api/store.js";
 import { SharedRuns } from "../async/shared-runs.js";
 import { Bell } from "../async/wake-up.js";
 import { encodePayload } from "../encoding/payloads.js";
@@ -37,7 +37,7 @@ export type TicketedJob = {
 };
 type Completion = { result?: unknown; keepMs?: unknown };
 type Request = ClaimRequest & { onFailure: string | undefined };
-type Served = Pick<Store, "queue">;
+type Served = Pick<ReturningStore, "queue">;
 
 const MAX_JOBS = 100;
 export const MAX_WAIT_MS = 60_000;

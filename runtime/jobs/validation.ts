@@ -5,7 +5,7 @@ import { AyesError } from "../api/errors.js";
 import type { CloseOptions, JobHandler, JobState, RateLimit } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
-import type { Store } from "../api/store.js";
+import type { ReturningStore } from "../api/store.js";
 import { isUploadQueue } from "../api/upload-queues.js";
 import { handled } from "../async/handled-promises.js";
 import { newId } from "../encoding/ids.js";
@@ -15,7 +15,7 @@ import { describe } from "../support/json-shape.js";
 import { mustBe } from "../validation/expectations.js";
 import { checkName } from "../validation/names.js";
 import { checkInteger, checkMs } from "../validation/numbers.js";
-import { warnOfOptions } from "../validation/options.js";
+import { requireOptions } from "../validation/options.js";
 import { parsedBy } from "../validation/schemas.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
 import type { NewJob } from "./job-store.js";
@@ -54,7 +54,7 @@ const WORK_FIELDS = [
 /** In the order in which listings show them. */
 export const JOB_STATES: readonly JobState[] = ["failed", "running", "waiting", "cancelled", "done"];
 
-export type Handler = JobHandler<unknown, Store["transaction"]>;
+export type Handler = JobHandler<unknown, ReturningStore["transaction"]>;
 /** A queue as its calls know it. */
 export type NamedQueue = { readonly name: string; readonly schema?: Schema | undefined };
 export type Task = {
@@ -296,7 +296,7 @@ export function requireNoOptions(call: string, options: unknown): void {
 /** Returns the deadline of a `close()`. It refuses no other argument, because applications pass `close` itself as a listener. */
 export function checkClose(options: unknown): number | undefined {
   if (Object(options) === options && Object.getPrototypeOf(options) === Object.prototype)
-    warnOfOptions("close", Object(options), { deadlineMs: "checked" });
+    requireOptions("close", Object(options), { deadlineMs: "checked" });
   const { deadlineMs } = Object(options) as CloseOptions;
   return deadlineMs === undefined ? undefined : checkMs(deadlineMs, "deadlineMs", 0, DAY_MS);
 }

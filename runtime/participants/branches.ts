@@ -68,6 +68,7 @@ export class Branches {
   #stopKeepingAlive: (() => void) | undefined;
   #isOver = false;
   #isEnded = false;
+  #isAmbiguous = false;
 
   /** `txn` is a new id, `leftMs` tells how long the transaction may still take, and `last` is the attempt before. */
   constructor(coordinator: Coordinator, txn: string, leftMs: () => number, last?: Branches) {
@@ -144,10 +145,21 @@ export class Branches {
     return handle;
   }
 
-  /** Calls `undo` if a database is rolled back to a savepoint that exists now. `isAlone` is false if the function has joined another database. */
-  onRollback(undo: (isAlone: boolean) => void): void {
+  /** Calls `undo` if a database is rolled back to a savepoint that exists now. */
+  onRollback(undo: () => void): void {
     const gates = this.#gates;
-    for (const { undoLog } of gates) undoLog.add(() => undo(gates.length === 1));
+    const spoil = (): void => {
+      this.#isAmbiguous = true;
+    };
+    for (const { undoLog } of gates) undoLog.add(gates.length === 1 ? undo : spoil);
+  }
+
+  /** A change may belong to the rows of the database that has kept its writes, so neither keeping it nor dropping it is safe. */
+  requireUnambiguous(): void {
+    if (!this.#isAmbiguous) return;
+    const detail =
+      "keys, files, jobs or t.afterCommit() were used inside a savepoint, which only one of the transaction's databases has rolled back. Nothing was written";
+    throw new AyesError("invalid", detail, { next: "make the call after the nested transaction has ended" });
   }
 
   /** Explains a timeout of a function that holds a connection while the same pool has none free. */

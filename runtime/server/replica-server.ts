@@ -4,7 +4,7 @@
  */
 
 import { join, resolve as resolvePath } from "node:path";
-import type { Cluster } from "../api/cluster/cluster.js";
+import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type { MachineAddress } from "../api/cluster/shape.js";
 import type { Life } from "../api/cluster/tracing.js";
 import type { Log } from "../api/log.js";
@@ -76,10 +76,11 @@ type Checked = ParticipantOptions & { folder: string; tls: Renewal<Certificates>
 
 async function serve(options: Checked): Promise<RunningParticipant> {
   const { id, listen, folder, tls, chaos = false, log } = options;
-  let view: Cluster | undefined;
+  let view: ReturningCluster | undefined;
   let spec: Enrolment["spec"] | undefined;
   // Lines that are lost have events of their own.
-  const operator = log && new OperatorLog(log, async () => ({ ...(await (view as Cluster).status()), nodes: [] }));
+  const operator =
+    log && new OperatorLog(log, async () => ({ ...(await (view as ReturningCluster).status()), nodes: [] }));
   const lives: Life[] = [];
   const traces: TraceBook = new TraceBook({
     folder,

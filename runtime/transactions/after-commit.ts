@@ -8,10 +8,12 @@ import { reportOf } from "../support/thrown-values.js";
 export class AfterCommit {
   readonly #all: (() => unknown)[] = [];
 
-  add(work: () => unknown): void {
+  /** Returns a function that removes this work and all later work. */
+  add(work: () => unknown): () => void {
     if (typeof work !== "function")
       throw new AyesError("invalid", `the argument of t.afterCommit() must be a function, not ${describe(work)}`);
-    this.#all.push(work);
+    const index = this.#all.push(work) - 1;
+    return () => void this.#all.splice(index);
   }
 
   /** Resolves when all of it has ended. Undefined if there is none. */

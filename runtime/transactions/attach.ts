@@ -8,7 +8,7 @@ import type { SharedCluster } from "../api/cluster/sharing.js";
 import { AyesError } from "../api/errors.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import { readUnlessAborted } from "../async/abort-signals.js";
-import { facadeOf, handled } from "../async/handled-promises.js";
+import { facadeOf, handedOut } from "../async/handled-promises.js";
 import { DirectReads } from "../engines/cluster/reads/direct-reads.js";
 import type { SharedReply, SharedRequest } from "../engines/cluster/reads/sharing.js";
 import { copying } from "../support/copied-arguments.js";
@@ -93,5 +93,5 @@ export class AttachedCluster extends ReadMethods {
 
 /** Attaches a worker thread to a cluster, for reading. Pass the result of `share()`. Anything else throws `invalid`. */
 export function attach(shared: SharedCluster): AttachedCluster {
-  return withCheckedCalls("app", facadeOf(new AttachedCluster(shared), {}, handled, copying()));
+  return withCheckedCalls("app", facadeOf(new AttachedCluster(shared), {}, handedOut, copying()));
 }

@@ -4,6 +4,7 @@
  * function runs.
  */
 
+import { isHiddenKey, isWithin } from "../../actors/data/key-order.js";
 import type { AnyCollection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError, asAyesError, because, reasonOf, type Why } from "../api/errors.js";
 import type { TransactionFiles } from "../api/files.js";
@@ -25,7 +26,7 @@ import type {
 } from "../api/reads.js";
 import type { Transaction } from "../api/transactions.js";
 import { facadeOf, handled } from "../async/handled-promises.js";
-import { shownKey } from "../encoding/user-keys.js";
+import { shownKey, shownSubject } from "../encoding/user-keys.js";
 import { copyOf } from "../encoding/values.js";
 import { flawOf } from "../engines/retries.js";
 import { JobDraft } from "../jobs/job-draft.js";
@@ -34,8 +35,9 @@ import { copying, copyOfArgument } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
 import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkKey } from "../validation/keys.js";
-import { warnIfIgnored, warnOfOptions } from "../validation/options.js";
-import { checkScan, scanOf } from "../validation/reads.js";
+import { requireOptions, requireRecord } from "../validation/options.js";
+import { checkScan, checkSnapshot, scanOf } from "../validation/reads.js";
+import { checkRange } from "../validation/transactions.js";
 import { AfterCommit } from "./after-commit.js";
 import { clearIn } from "./clear.js";
 import { DraftCollection } from "./collections.js";
@@ -43,7 +45,7 @@ import { Enlisted } from "./enlisted.js";
 import type { Stagings } from "./files/stagings.js";
 import { AttemptFiles, type Rows } from "./files/transaction-files.js";
 import { isOver, PendingCalls, returnedBefore } from "./pending-calls.js";
-import { NOTHING, Reads, readsTooMuch, takeBatch, together, type Wanted } from "./read-set.js";
+import { checkOfKey, checkOfPage, NOTHING, Reads, readsTooMuch, takeBatch, together, type Wanted } from "./read-set.js";
 import { entriesInGrowingPages, keyPageOf, pageOf } from "./scans.js";
 import { Draft } from "./write-set.js";
 
@@ -58,9 +60,9 @@ export class Attempt implements Transaction {
   #files: TransactionFiles | undefined;
   readonly #enlisted: Enlisted;
   readonly #look: Look;
-  readonly #draft = new Draft();
+  readonly #draft = new Draft((undo) => this.#onRollback(undo));
   readonly #checks: Check[] = [];
-  readonly jobDraft: JobDraft = new JobDraft((undo) => this.#enlisted.branches?.onRollback(undo));
+  readonly jobDraft: JobDraft = new JobDraft((undo) => this.#onRollback(undo));
   readonly #reads = new Reads();
   /** Reads of the attempt before, which are asked for in one go, so that a function can succeed on keys that change all the time. */
   #expected: Wanted;
@@ -98,10 +100,10 @@ export class Attempt implements Transaction {
     return (await this.#read([checkKey(key)]))[0];
   }
 
-  read(keys: readonly Key[]): Promise<ReadResult[]> {
+  read<T = Value>(keys: readonly Key[]): Promise<ReadResult<T>[]> {
     this.#requireOpen();
     if (!Object(keys)[Symbol.iterator]) throw new AyesError("invalid", `keys must be an array, not ${describe(keys)}`);
-    return handled(this.#read([...keys].map((key) => checkKey(key))));
+    return handled(this.#read([...keys].map((key) => checkKey(key)))) as Promise<ReadResult<T>[]>;
   }
 
   async #read(wanted: readonly string[]): Promise<ReadResult[]> {
@@ -111,8 +113,8 @@ export class Attempt implements Transaction {
     return wanted.map((key) => this.#result(key));
   }
 
-  scan(given: ScanQuery = {}): Promise<ScanPage> {
-    return handled(pageOf(given, (part) => this.#page(part)));
+  scan<T = Value>(given: ScanQuery = {}): Promise<ScanPage<T>> {
+    return handled(pageOf(given, (part) => this.#page(part))) as Promise<ScanPage<T>>;
   }
 
   keys(query: ScanQuery = {}): Promise<KeyPage> {
@@ -146,7 +148,7 @@ export class Attempt implements Transaction {
 
   folder(name: string): TransactionFolder {
     this.#requireOpen();
-    const folder = this.#enlisted.folders.of(name);
+    const folder = this.#enlisted.folders.of(name, (undo) => this.#onRollback(undo));
     const calls = this.#calls;
     const view = facadeOf<TransactionFolder>({
       read: (path) => calls.track(folder.read(path)),
@@ -172,14 +174,14 @@ export class Attempt implements Transaction {
   }
 
   put<T>(key: Key, value: Storable<T>, options: { ttlMs?: number } = {}): void {
-    warnIfIgnored("t.put", options);
+    requireRecord("t.put", options);
     this.write({ ...options, op: "put", key, value: value as Value });
   }
 
   del(key: Key): void;
   del(key: Key, options: { existed: true }): Promise<boolean>;
   del(key: Key, options?: { existed?: true }): Promise<boolean> | undefined {
-    warnOfOptions("t.del", options, { existed: "checked" });
+    requireOptions("t.del", options, { existed: "checked" });
     if (options?.existed) return this.#calls.write("t.del", this.#delSeen(key));
     this.write({ op: "del", key });
     return undefined;
@@ -200,7 +202,7 @@ export class Attempt implements Transaction {
   }
 
   add(key: Key, delta: number, options?: unknown): void {
-    warnOfOptions("t.add", options, {});
+    requireOptions("t.add", options, {});
     this.write({ op: "add", key, delta });
   }
 
@@ -241,7 +243,35 @@ export class Attempt implements Transaction {
 
   afterCommit(work: () => unknown): void {
     this.#requireOpen();
-    this.#afterCommit.add(work);
+    this.#onRollback(this.#afterCommit.add(work));
+  }
+
+  #onRollback(undo: () => void): void {
+    this.#enlisted.branches?.onRollback(undo);
+  }
+
+  /** Makes a read through the store part of this attempt. It sees only committed data, so it must not cover the attempt's own writes. */
+  async readOuter(query: SnapshotQuery, read: () => Promise<Snapshot>): Promise<Snapshot> {
+    const { keys, ranges } = checkSnapshot(query);
+    if (ranges.length === 0 && keys.every(isHiddenKey)) return read();
+    const written = ranges.length > 0 ? this.#draft.keys() : [];
+    refuseWritten(keys.find((key) => this.#draft.writes(key)));
+    const snapshot = await read();
+    if (this.#isOver) return snapshot;
+    for (const [index, key] of keys.entries())
+      this.#reads.takeOuter({ keys: [key], scans: [] }, copyOf(checkOfKey(snapshot.entries[index] as ReadResult)));
+    for (const [index, asked] of ranges.entries()) {
+      if (isHiddenKey(asked.range.start ?? "")) continue;
+      const page = snapshot.pages[index] as ScanPage;
+      const covered = checkRange(page.range);
+      refuseWritten(written.find((key) => isWithin(key, covered)));
+      this.#reads.takeOuter({ keys: [], scans: [scanOf(asked)] }, copyOf(checkOfPage(page)));
+    }
+    return snapshot;
+  }
+
+  get hasOuterReads(): boolean {
+    return this.#reads.outer.size > 0;
   }
 
   /** For calls that take `t` as an option. Throws if the attempt is over. */
@@ -280,6 +310,7 @@ export class Attempt implements Transaction {
   /** Is called when the function has returned. Waits for what it has not awaited, or throws. */
   settle(writesJobs = !this.jobDraft.isEmpty): Promise<void> | undefined {
     this.jobDraft.requireChecked();
+    this.#enlisted.branches?.requireUnambiguous();
     // Writing jobs takes time, and these calls have until then to finish.
     if (!writesJobs) {
       this.#calls.requireWritten();
@@ -398,6 +429,12 @@ export class Attempt implements Transaction {
     if (this.#isOver) throw isOver();
     this.#calls.uses += 1;
   }
+}
+
+function refuseWritten(key: string | undefined): void {
+  if (key === undefined) return;
+  const detail = "a read through the store would miss what this transaction function has written";
+  throw new AyesError("invalid", detail, { ...shownSubject(key), next: "read through the function's argument `t`" });
 }
 
 const OWN = { replica: "", read: "linearizable", waited: false } as const;

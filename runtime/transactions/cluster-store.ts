@@ -1,19 +1,19 @@
 /** Implements `Cluster`: a store, plus the calls that only a cluster has. */
 
-import type { Cluster } from "../api/cluster/cluster.js";
+import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type { Constraining } from "../api/cluster/constraints.js";
 import type { ClusterAdmin, ClusterEngine } from "../engines/engine.js";
 import { EngineStore, type StoreOptions } from "./store.js";
 
-export class ClusterStore extends EngineStore implements Cluster {
+export class ClusterStore extends EngineStore implements ReturningCluster {
   readonly #admin: ClusterAdmin;
-  readonly #constraints: Constraining;
-  declare readonly count: Cluster["count"];
-  override readonly folders: Cluster["folders"];
-  readonly tracing: Cluster["tracing"];
-  readonly decisions: Cluster["decisions"];
-  readonly turns: Cluster["turns"];
-  readonly nodes: Cluster["nodes"];
+  readonly #constraints: Constraining<"return">;
+  declare readonly count: ReturningCluster["count"];
+  override readonly folders: ReturningCluster["folders"];
+  readonly tracing: ReturningCluster["tracing"];
+  readonly decisions: ReturningCluster["decisions"];
+  readonly turns: ReturningCluster["turns"];
+  readonly nodes: ReturningCluster["nodes"];
   readonly protocol: ClusterEngine["protocol"];
 
   constructor(engine: ClusterEngine, options?: StoreOptions) {
@@ -29,30 +29,30 @@ export class ClusterStore extends EngineStore implements Cluster {
     this.protocol = engine.protocol;
   }
 
-  readonly constraints: Cluster["constraints"] = () => this.#constraints.constraints();
-  readonly constrain: Cluster["constrain"] = (...args) => this.#constraints.constrain(...args);
-  readonly unconstrain: Cluster["unconstrain"] = (...args) => this.#constraints.unconstrain(...args);
-  readonly backup: Cluster["backup"] = () => this.#admin.backup();
-  readonly compact: Cluster["compact"] = (...args) => this.#admin.compact(...args);
-  readonly status: Cluster["status"] = (options) => this.#admin.status(options);
-  readonly locks: Cluster["locks"] = () => this.#admin.locks();
-  readonly log: Cluster["log"] = (...args) => this.#admin.log(...args);
-  readonly share: Cluster["share"] = () => this.#admin.share();
-  readonly crash: Cluster["crash"] = (...args) => this.#admin.crash(...args);
-  readonly restart: Cluster["restart"] = (...args) => this.#admin.restart(...args);
-  readonly pause: Cluster["pause"] = (...args) => this.#admin.pause(...args);
-  readonly resume: Cluster["resume"] = (...args) => this.#admin.resume(...args);
-  readonly cut: Cluster["cut"] = (...args) => this.#admin.cut(...args);
-  readonly delay: Cluster["delay"] = (...args) => this.#admin.delay(...args);
-  readonly validate: Cluster["validate"] = (...args) => this.#admin.validate(...args);
-  readonly validator: Cluster["validator"] = (...args) => this.#admin.validator(...args);
-  readonly ballots: Cluster["ballots"] = (...args) => this.#admin.ballots(...args);
-  readonly castVote: Cluster["castVote"] = (...args) => this.#admin.castVote(...args);
-  readonly step: Cluster["step"] = (...args) => this.#admin.step(...args);
-  readonly held: Cluster["held"] = () => this.#admin.held();
-  readonly release: Cluster["release"] = (...args) => this.#admin.release(...args);
-  readonly drop: Cluster["drop"] = (...args) => this.#admin.drop(...args);
-  readonly advance: Cluster["advance"] = (...args) => this.#admin.advance(...args);
-  readonly repair: Cluster["repair"] = (...args) => this.#admin.repair(...args);
-  readonly verify: Cluster["verify"] = () => this.#admin.verify();
+  readonly constraints: ReturningCluster["constraints"] = () => this.#constraints.constraints();
+  readonly constrain: ReturningCluster["constrain"] = (...args) => this.#constraints.constrain(...args);
+  readonly unconstrain: ReturningCluster["unconstrain"] = (...args) => this.#constraints.unconstrain(...args);
+  readonly backup: ReturningCluster["backup"] = () => this.#admin.backup();
+  readonly compact: ReturningCluster["compact"] = (...args) => this.#admin.compact(...args);
+  readonly status: ReturningCluster["status"] = (options) => this.#admin.status(options);
+  readonly locks: ReturningCluster["locks"] = () => this.#admin.locks();
+  readonly log: ReturningCluster["log"] = (...args) => this.#admin.log(...args);
+  readonly share: ReturningCluster["share"] = () => this.#admin.share();
+  readonly crash: ReturningCluster["crash"] = (...args) => this.#admin.crash(...args);
+  readonly restart: ReturningCluster["restart"] = (...args) => this.#admin.restart(...args);
+  readonly pause: ReturningCluster["pause"] = (...args) => this.#admin.pause(...args);
+  readonly resume: ReturningCluster["resume"] = (...args) => this.#admin.resume(...args);
+  readonly cut: ReturningCluster["cut"] = (...args) => this.#admin.cut(...args);
+  readonly delay: ReturningCluster["delay"] = (...args) => this.#admin.delay(...args);
+  readonly validate: ReturningCluster["validate"] = (...args) => this.#admin.validate(...args);
+  readonly validator: ReturningCluster["validator"] = (...args) => this.#admin.validator(...args);
+  readonly ballots: ReturningCluster["ballots"] = (...args) => this.#admin.ballots(...args);
+  readonly castVote: ReturningCluster["castVote"] = (...args) => this.#admin.castVote(...args);
+  readonly step: ReturningCluster["step"] = (...args) => this.#admin.step(...args);
+  readonly held: ReturningCluster["held"] = () => this.#admin.held();
+  readonly release: ReturningCluster["release"] = (...args) => this.#admin.release(...args);
+  readonly drop: ReturningCluster["drop"] = (...args) => this.#admin.drop(...args);
+  readonly advance: ReturningCluster["advance"] = (...args) => this.#admin.advance(...args);
+  readonly repair: ReturningCluster["repair"] = (...args) => this.#admin.repair(...args);
+  readonly verify: ReturningCluster["verify"] = () => this.#admin.verify();
 }

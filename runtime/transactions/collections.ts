@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { afterKey, compareKeys } from "../../actors/data/key-order.js";
-import type { Cluster } from "../api/cluster/cluster.js";
+import type { ReturningCluster } from "../api/cluster/cluster.js";
 import {
   type AnyCollection,
   COLLECTION_QUERY_RULES,
@@ -32,7 +32,7 @@ import { tryOr } from "../support/thrown-values.js";
 import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkCollectionClear } from "../validation/deletions.js";
 import { checkKey } from "../validation/keys.js";
-import { warnOfOptions } from "../validation/options.js";
+import { requireOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
 import { type Clearing, clear, clearIn, type Peek, type Selection } from "./clear.js";
@@ -157,7 +157,7 @@ class Layout<T, Input> {
     scan: (range: ScanQuery) => Promise<ScanPage>,
     following: (range: ScanQuery, page: ScanPage) => ScanQuery = (_range, { next }) => next as ScanQuery,
   ): Promise<CollectionPage<T>> {
-    warnOfOptions("collection.scan", query, COLLECTION_QUERY_RULES);
+    requireOptions("collection.scan", query, COLLECTION_QUERY_RULES);
     const { limit = DEFAULT_ENTRIES } = query ?? requireObject(query, "the query");
     let range = this.range(query);
     let page = await scan(range);
@@ -193,13 +193,13 @@ class Layout<T, Input> {
 }
 
 /** Calls of the cluster that a collection uses. */
-type Ground = Pick<Cluster, "get" | "put" | "del" | "scan" | "watch" | "transaction">;
+type Ground = Pick<ReturningCluster, "get" | "put" | "del" | "scan" | "watch" | "transaction">;
 
 /** Like `put`, for a value that is still being validated. The write keeps its place among the writes of its key. */
 type PutLater = (key: Key, value: Promise<Value>, options?: PutOptions) => Promise<Result>;
 
 /** A collection of a cluster, whose calls answer or throw as those of the cluster do. */
-export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
+export class ClusterCollection<T, Input = T> implements Collection<T, Input, "return"> {
   readonly #ground: Ground;
   readonly #putLater: PutLater;
   readonly #clearing: Clearing;
@@ -249,7 +249,7 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
   }
 
   watch(options?: Omit<WatchOptions, "prefix">): CollectionWatch<T> {
-    warnOfOptions("collection.watch", options, { since: "checked", replica: "checked", onInterruption: "checked" });
+    requireOptions("collection.watch", options, { since: "checked", replica: "checked", onInterruption: "checked" });
     const watch = this.#ground.watch({ ...options, prefix: this.layout.prefix });
     const shown = async (step: Promise<IteratorResult<WatchEvent>>): Promise<IteratorResult<CollectionEvent<T>>> => {
       const { done, value } = await step;
@@ -311,7 +311,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   }
 
   update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>, options?: unknown): Promise<T> {
-    warnOfOptions("t.collection().update", options, {});
+    requireOptions("t.collection().update", options, {});
     return this.#calls.write("update", this.#update(id, change));
   }
 

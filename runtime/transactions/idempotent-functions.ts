@@ -8,7 +8,7 @@ import { madeAt } from "../encoding/ids.js";
 import { functionRecord, idReused, isFromHeader, RETENTION_MS } from "../engines/idempotency.js";
 import { settledResult } from "../jobs/job-draft.js";
 import { describe } from "../support/json-shape.js";
-import { warnIfIgnored } from "../validation/options.js";
+import { requireRecord } from "../validation/options.js";
 import { checkId } from "../validation/transactions.js";
 
 /** Answers are kept for longer than ids are taken, since the clocks of programs differ. */
@@ -32,7 +32,7 @@ export class Answers {
   }
 
   async #run<T>(run: Run, work: Work<T>, options: FunctionOptions, deletion?: number): Promise<FunctionResult<T>> {
-    warnIfIgnored("transaction, update or clear", options);
+    requireRecord("transaction, update or clear", options);
     const { id: asked, keepMs, ...rest } = Object(options) as FunctionOptions;
     if (asked === undefined && keepMs !== undefined) {
       throw new AyesError(

@@ -4,7 +4,7 @@ import type { Schema } from "../api/collections.js";
 import type { JobCounts, JobInfo, JobWorker, ScheduleInfo, SendManyOptions, SendOptions } from "../api/jobs.js";
 import type { Drained, Queue, ResultOf } from "../api/queues.js";
 import type { NotifyOptions } from "../api/sagas.js";
-import type { Store } from "../api/store.js";
+import type { ReturningStore } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import { requireOutside } from "../async/nesting.js";
 import { withoutTags } from "../encoding/payloads.js";
@@ -34,21 +34,17 @@ import {
 import { isSynchronous } from "../participants/database/application-transaction.js";
 import { requireNoBareFilter } from "../validation/deletions.js";
 import { checkMs } from "../validation/numbers.js";
-import { warnIfIgnored } from "../validation/options.js";
+import { requireRecord } from "../validation/options.js";
 import { checkSchema } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
 import { send, sendMany, trySend } from "./sends.js";
 
-export type StoreQueue<T, Input, Run = Store["transaction"], Returned = unknown> = Queue<
+export type StoreQueue<T, Input, Run = ReturningStore["transaction"], Returned = unknown> = Queue<
   T,
   Input,
   Run,
-  FunctionResult<string>,
-  FunctionResult<Date>,
-  FunctionResult<boolean>,
   Returned,
-  FunctionResult<string[]>,
-  FunctionResult<string | undefined>
+  "return"
 >;
 
 export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, Run, Returned> {
@@ -164,7 +160,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
   async #changeAll(action: BulkAction, filter: unknown, options: unknown): Promise<number> {
     requireNoOptions(`${action}All`, options);
     requireNoBareFilter(`queue.${action}All`, options, [...JOB_STATES, ...WAITING_KINDS]);
-    warnIfIgnored(`queue.${action}All`, options);
+    requireRecord(`queue.${action}All`, options);
     requireOutside();
     const bulk = new BulkRun(this.#jobs, this.name, action, filter);
     await bulk.run();

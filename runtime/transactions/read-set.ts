@@ -18,6 +18,9 @@ export class Reads {
   /** Reads in advance that the function has not asked for yet. */
   #ahead: { keys: Map<string, ReadResult>; pages: Map<string, ScanPage> } = { keys: new Map(), pages: new Map() };
 
+  /** What the function has read through its store. Such reads are of different moments, so one key can have several checks. */
+  readonly outer = new Map<string, Wanted & { check: Check }>();
+
   key(key: string): ReadResult | undefined {
     const ahead = this.#ahead.keys.get(key);
     if (ahead) this.#keys.set(key, ahead);
@@ -55,29 +58,42 @@ export class Reads {
     }
   }
 
+  takeOuter(read: Wanted, check: Check): void {
+    const name = JSON.stringify(check);
+    if (this.size >= LIMITS.checks && !this.outer.has(name)) throw readsTooMuch();
+    this.outer.set(name, { ...read, check });
+  }
+
   /** The number of keys and ranges that the function has read. */
   get size(): number {
-    return this.#keys.size + this.#pages.size;
+    return this.#keys.size + this.#pages.size + this.outer.size;
   }
 
   /** All keys and ranges that the function has read. */
   all(): Wanted {
-    return { keys: [...this.#keys.keys()], scans: [...this.#pages.values()].map(({ query }) => query) };
+    const own = { keys: [...this.#keys.keys()], scans: [...this.#pages.values()].map(({ query }) => query) };
+    return this.outer.size === 0 ? own : together([own, ...this.outer.values()]);
   }
 
   /** The same as checks. */
   checks(): Check[] {
-    const keys = [...this.#keys.values()].map(({ key: read, version }): Check => {
-      const path = typeof read === "string" ? pathIn(read) : undefined;
-      if (path !== undefined) return version === undefined ? { path, is: "absent" } : { path, is: "version", version };
-      const key = read;
-      return version === undefined ? { key, is: "absent" } : { key, is: "version", version };
-    });
-    const pages = [...this.#pages.values()].map(({ page: { range, version } }): Check => {
-      return { range, is: "rangeUnchanged", version };
-    });
-    return [...keys, ...pages];
+    const pages = [...this.#pages.values()].map(({ page }) => checkOfPage(page));
+    return [
+      ...[...this.#keys.values()].map(checkOfKey),
+      ...pages,
+      ...[...this.outer.values()].map(({ check }) => check),
+    ];
   }
+}
+
+export function checkOfKey({ key, version }: ReadResult): Check {
+  const path = typeof key === "string" ? pathIn(key) : undefined;
+  if (path !== undefined) return version === undefined ? { path, is: "absent" } : { path, is: "version", version };
+  return version === undefined ? { key, is: "absent" } : { key, is: "version", version };
+}
+
+export function checkOfPage({ range, version }: ScanPage): Check {
+  return { range, is: "rangeUnchanged", version };
 }
 
 /** Each key and range once, and of reads in advance as many as the limits allow. */

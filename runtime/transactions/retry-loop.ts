@@ -9,7 +9,7 @@ import type { Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../async/abort-signals.js";
 import { reserveMs, TIMED_OUT } from "../async/deadline.js";
-import { requireOutside, Scope } from "../async/nesting.js";
+import { requireOutside } from "../async/nesting.js";
 import type { Tally } from "../diagnostics/transaction-counts.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Engine } from "../engines/engine.js";
@@ -25,13 +25,13 @@ import { checkNode } from "../validation/requests.js";
 import { checkDeadline, checkProtocol, requireFields, requireObject } from "../validation/transactions.js";
 import { Attempt } from "./attempt.js";
 import { AttemptCommit } from "./commit.js";
-import { OuterWrites } from "./contention/outer-writes.js";
 import { TurnTaking } from "./contention/turn-taking.js";
 import { Enlisted } from "./enlisted.js";
 import { FolderDrafts } from "./files/folder-drafts.js";
 import { type Stagings, stagingsFor } from "./files/stagings.js";
 import { FunctionDeadline } from "./function-deadline.js";
 import { writeJobs } from "./job-transaction.js";
+import { FunctionScope } from "./outer-calls.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 
 type Settings = Omit<FunctionOptions, "maxAttempts" | "deadlineMs"> & { maxAttempts: number; deadlineMs: number };
@@ -61,7 +61,6 @@ export async function runFunction<T>(
   const patienceMs = (serviceMs = 0): number => deadline.leftMs - reserveMs(settings.deadlineMs, serviceMs);
   let branches: Branches | undefined;
   let expected = NOTHING;
-  const outerWrites = new OuterWrites(jobs.log);
   let last: { run: Run; result: FunctionResult<T> };
   try {
     if (key !== undefined) await turns.expect(key, patienceMs(turns.serviceMs));
@@ -70,7 +69,6 @@ export async function runFunction<T>(
       const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
       const run = new Run({ engine, jobs, tally, settings, deadline, patienceMs, turns }, stagings, enlisted, expected);
       const ended = await run.go(work, attempts >= settings.maxAttempts);
-      outerWrites.examine(ended, run.scope);
       const pause = retryBackoffMs(attempts);
       const isTooLate = pause >= patienceMs() || turns.isCrowdedOut || enlisted.folders.isCrowdedOut;
       last = { run, result: { ...ended, attempts } };
@@ -90,7 +88,7 @@ export async function runFunction<T>(
   if (finishing) await finishing;
   const deleting = jobs.sagas.commits.deletionOf(branches);
   if (deleting) await deleting;
-  return outerWrites.explain(last.result);
+  return last.result;
 }
 
 /** What all attempts of a function share. */
@@ -111,7 +109,7 @@ class Run {
   readonly #attempt: Attempt;
   readonly #enlisted: Enlisted;
   readonly #stagings: Stagings;
-  readonly scope = new Scope();
+  readonly scope: FunctionScope;
   /** Whether all that it has read is what another function has left. Only its replicas know whether that is still true. */
   #isUnproven = false;
 
@@ -127,6 +125,7 @@ class Run {
       return found ?? this.#ask(query, replica);
     };
     this.#attempt = new Attempt(look, stagings, enlisted, named, expected);
+    this.scope = new FunctionScope(shared, this.#attempt);
     const { branches } = enlisted;
     if (branches && branches.coordinator.members.length > 1) this.scope.txn = branches.txn;
     this.#attempt.jobDraft.sink = shared.jobs;
@@ -173,7 +172,7 @@ class Run {
     const { value } = ended;
     if (attempt.onlyReads) {
       // Only its replicas know whether what another function has left is still true. A commit asks them.
-      const why = this.#isUnproven ? await this.#changed() : undefined;
+      const why = this.#isUnproven || attempt.hasOuterReads ? await this.#changed() : undefined;
       if (why) return { outcome: "aborted", why };
       if (!this.#enlisted.isUsed) return { outcome: "committed", value };
     }

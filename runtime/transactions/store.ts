@@ -1,7 +1,7 @@
 /** Implements `Store` on any engine: reads, writes, transaction functions, collections, watches and jobs. */
 
 import { fingerprint } from "../../actors/data/hash.js";
-import type { Cluster } from "../api/cluster/cluster.js";
+import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type { Collection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
 import type { Files, FileTraffic } from "../api/files.js";
@@ -16,6 +16,7 @@ import type {
   UnscheduleOptions,
   WorkOptions,
 } from "../api/jobs.js";
+import { LIMITS } from "../api/limits.js";
 import type { Log } from "../api/log.js";
 import type {
   DelOptions,
@@ -29,8 +30,8 @@ import type {
   Value,
 } from "../api/operations.js";
 import type { Sendable } from "../api/payloads.js";
-import type { ClearQuery, ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
-import type { DashboardHandler, DashboardOptions, Store } from "../api/store.js";
+import type { ClearQuery, KeyPage, ReadOptions, ScanQuery, Snapshot, SnapshotQuery } from "../api/reads.js";
+import type { DashboardHandler, DashboardOptions, ReturningStore } from "../api/store.js";
 import type {
   ClearOptions,
   FunctionOptions,
@@ -51,7 +52,7 @@ import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
 import { checkClose } from "../jobs/validation.js";
 import { compact } from "../support/defined-properties.js";
 import { checkKey } from "../validation/keys.js";
-import { warnIfIgnored } from "../validation/options.js";
+import { requireRecord } from "../validation/options.js";
 import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
 import { type Clearing, clear } from "./clear.js";
@@ -61,6 +62,7 @@ import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
 import { Answers } from "./idempotent-functions.js";
 import { EngineMetrics } from "./metrics.js";
+import { enclosingAttempt } from "./outer-calls.js";
 import { JobQueue, type StoreQueue } from "./queue.js";
 import { ReadMethods } from "./read-methods.js";
 import { DEFAULT_FUNCTION_MS, runFunction, type Shared } from "./retry-loop.js";
@@ -82,7 +84,7 @@ export type StoreOptions = {
   dashboard?: (store: EngineStore, engine: Engine, options?: DashboardOptions) => DashboardHandler;
 };
 
-export class EngineStore extends ReadMethods implements Store {
+export class EngineStore extends ReadMethods implements ReturningStore {
   readonly #engine: Engine;
   readonly #writeOrder: WriteOrder;
   readonly #keyed: KeyedWrites;
@@ -102,9 +104,9 @@ export class EngineStore extends ReadMethods implements Store {
   #isClosed = false;
   readonly jobs: Jobs;
   readonly doubt: Doubts;
-  readonly files: Files;
+  readonly files: Files<"return">;
   readonly traffic: FileTraffic;
-  readonly folders: Folders;
+  readonly folders: Folders<"return">;
   readonly count: Capabilities["count"];
   readonly expiresByClientClocks: boolean | undefined;
   readonly sortsReverseScans: boolean | undefined;
@@ -121,7 +123,12 @@ export class EngineStore extends ReadMethods implements Store {
     this.traffic = engine.capabilities.files;
     this.files = new ClusterFiles(this, this.#writeOrder);
     this.folders = missingCapability("attached folders", engine);
-    this.count = count && ((prefix, options) => readUnlessAborted(options, (how) => count(prefix, how)));
+    this.count =
+      count &&
+      ((prefix, options) =>
+        enclosingAttempt(this, options)
+          ? this.#countPages(prefix, options)
+          : readUnlessAborted(options, (how) => count(prefix, how)));
     this.expiresByClientClocks = engine.capabilities.expiresByClientClocks;
     this.sortsReverseScans = engine.capabilities.sortsReverseScans;
     this.isCluster = "admin" in engine;
@@ -139,11 +146,24 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
-    return readUnlessAborted(options, (how) => this.#engine.snapshot(query, how));
+    const read = (): Promise<Snapshot> => readUnlessAborted(options, (how) => this.#engine.snapshot(query, how));
+    return enclosingAttempt(this, options)?.readOuter(query, read) ?? read();
   }
 
-  override listKeys(prefix?: Key, limit?: number): Promise<Key[]> {
-    return this.#engine.capabilities.listKeys?.(prefix, limit) ?? super.listKeys(prefix, limit);
+  override listKeys(prefix: Key | undefined, limit: number): Promise<Key[]> {
+    const { listKeys } = this.#engine.capabilities;
+    return listKeys && !enclosingAttempt(this) ? listKeys(prefix, limit) : super.listKeys(prefix, limit);
+  }
+
+  /** A count has no version that a commit could check, so a transaction function counts the keys of pages. */
+  async #countPages(prefix: Key | undefined, options?: ReadOptions): Promise<number> {
+    let count = 0;
+    for (let query: ScanQuery | undefined = { prefix, limit: LIMITS.pageEntries }; query; ) {
+      const { keys, next }: KeyPage = await this.keys(query, options);
+      count += keys.length;
+      query = next;
+    }
+    return count;
   }
 
   transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
@@ -186,14 +206,14 @@ export class EngineStore extends ReadMethods implements Store {
     return this.close();
   }
 
-  put<T>(key: Key, value: Storable<T>, given: PutOptions = {}): Promise<Result> {
-    warnIfIgnored("put", given);
+  async put<T>(key: Key, value: Storable<T>, given: PutOptions = {}): Promise<Result> {
+    requireRecord("put", given);
     const { ttlMs, ...options } = given ?? {};
     return this.#write({ op: "put", key, value: value as Value, ...compact({ ttlMs }) }, options);
   }
 
-  del(key: Key, given: DelOptions = {}): Promise<Result> {
-    warnIfIgnored("del", given);
+  async del(key: Key, given: DelOptions = {}): Promise<Result> {
+    requireRecord("del", given);
     const { existed, ...options } = given ?? {};
     return existed ? this.#delInOrder(key, options) : this.#write({ op: "del", key }, options);
   }
@@ -233,9 +253,9 @@ export class EngineStore extends ReadMethods implements Store {
     }
   }
 
-  watch(options?: WatchOptions): Watch {
+  watch<T = Value>(options?: WatchOptions): Watch<T> {
     const { asked, onInterruption } = checkWatcher(options);
-    return new Watcher(asked, (query) => this.changes(query), onInterruption);
+    return new Watcher(asked, (query) => this.changes(query), onInterruption) as Watch<T>;
   }
 
   update<Old = Value, New = Old>(
@@ -255,8 +275,8 @@ export class EngineStore extends ReadMethods implements Store {
   queue<T, Input = T, Returned = unknown>(
     name: string,
     schema?: Schema<Input, T>,
-  ): StoreQueue<T, Input, Cluster["transaction"], Returned> {
-    const queue = new JobQueue<T, Input, Cluster["transaction"], Returned>(this.jobs, name, schema);
+  ): StoreQueue<T, Input, ReturningCluster["transaction"], Returned> {
+    const queue = new JobQueue<T, Input, ReturningCluster["transaction"], Returned>(this.jobs, name, schema);
     this.jobs.store.prepare?.();
     return queue;
   }
@@ -281,16 +301,20 @@ export class EngineStore extends ReadMethods implements Store {
     return new JobQueue(this.jobs, queue).unschedule(options);
   }
 
-  work<T = Value>(queue: string, handler: JobHandler<T, Cluster["transaction"]>, options?: WorkOptions): JobWorker {
+  work<T = Value>(
+    queue: string,
+    handler: JobHandler<T, ReturningCluster["transaction"]>,
+    options?: WorkOptions,
+  ): JobWorker {
     return new JobQueue(this.jobs, queue).work(handler, options);
   }
 
-  collection<T, Input = T>(name: CollectionName, schema?: Schema<Input, T>): Collection<T, Input> {
+  collection<T, Input = T>(name: CollectionName, schema?: Schema<Input, T>): Collection<T, Input, "return"> {
     return new ClusterCollection(this, (...put) => this.#putLater(...put), this.#clearing, name, schema);
   }
 
   async #putLater(key: Key, value: Promise<Value>, given: PutOptions = {}): Promise<Result> {
-    warnIfIgnored("put", given);
+    requireRecord("put", given);
     const { ttlMs, ...options } = given ?? {};
     const prepare = async (): Promise<Operation> => ({ op: "put", key, value: await value, ...compact({ ttlMs }) });
     try {

@@ -198,7 +198,7 @@ export class StoreUploads implements Uploads {
       if (!(await this.#jobs.store.writer.mayWithdraw(view, withdrawal))) throw withdrawal.refusal();
       await keeping.confirm();
     };
-    await t.jobDraft.withdraw(withdrawal, sends, check, () => t.size.writes > 0);
+    await t.jobDraft.withdraw(withdrawal, sends, check);
   }
 
   async discard(given: unknown): Promise<boolean> {

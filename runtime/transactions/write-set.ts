@@ -1,6 +1,7 @@
 /** The writes of a transaction function, and how its own reads see them. */
 
 import { isUint8Array } from "node:util/types";
+import { fileKey, pathIn } from "../../actors/data/file.js";
 import { compareKeys, isWithin, type RangeQuery } from "../../actors/data/key-order.js";
 import { isDeletion, isReading, writeOf } from "../../actors/data/operations.js";
 import type { ClientOperation as CoreOperation, Value as CoreValue } from "../../actors/transaction.js";
@@ -11,6 +12,7 @@ import type { Check, Operation, Value } from "../api/operations.js";
 import type { ScanPage } from "../api/reads.js";
 import { shownEntry, shownKey } from "../encoding/user-keys.js";
 import { copyOf, decodeValue, encodeValue } from "../encoding/values.js";
+import type { OnRollback } from "../participants/database/undo-log.js";
 import { hasField, isFileOperation } from "../validation/file-operations.js";
 import { checkKey } from "../validation/keys.js";
 import { nextAfter } from "../validation/reads.js";
@@ -24,22 +26,36 @@ export class Draft {
   readonly #operations = new Map<string, KeyOperation>();
   readonly #files = new Map<string, FileOperation>();
   readonly #total = new TransactionSize();
+  readonly #onRollback: OnRollback;
   #checks = 0;
+
+  constructor(onRollback: OnRollback) {
+    this.#onRollback = onRollback;
+  }
 
   /** Adds an operation: the last one on a key counts, and sums add up. Throws `too-large` as soon as the transaction exceeds a limit. */
   write(operation: Operation): void {
     if (isFileOperation(operation)) {
-      this.#total.replace(weighed(this.#files.get(operation.path)), weighed(operation));
-      this.#files.set(operation.path, copyOf(operation));
+      this.#change(this.#files, operation.path, copyOf(operation));
       return;
     }
     for (const checked of asArguments(() => checkOperations([operation])) as KeyOperation[]) {
       const before = this.#operations.get(checked.key);
       const merged = before ? after(before, checked) : checked;
       if (!before) requireCount(this.#operations.size + 1, "operations");
-      this.#total.replace(before, merged);
-      this.#operations.set(checked.key, merged);
+      this.#change(this.#operations, checked.key, merged);
     }
+  }
+
+  #change<One extends KeyOperation | FileOperation>(all: Map<string, One>, name: string, operation?: One): void {
+    const set = (one: One | undefined): void => {
+      this.#total.replace(weighed(all.get(name)), weighed(one));
+      if (one) all.set(name, one);
+      else all.delete(name);
+    };
+    const before = all.get(name);
+    set(operation);
+    this.#onRollback(() => set(before));
   }
 
   /** Validates a check, and counts it towards the size of the transaction. */
@@ -50,8 +66,7 @@ export class Draft {
   }
 
   forgetFile(path: string): void {
-    this.#total.replace(weighed(this.#files.get(path)), undefined);
-    this.#files.delete(path);
+    this.#change(this.#files, path);
   }
 
   /** Whether the key exists after these writes. Undefined if they do not touch it. */
@@ -78,6 +93,17 @@ export class Draft {
 
   has(key: string): boolean {
     return this.#operations.has(key);
+  }
+
+  /** Whether it writes this key, or the file whose row has this key. */
+  writes(key: string): boolean {
+    const path = pathIn(key);
+    return path === undefined ? this.has(key) : this.#files.has(path);
+  }
+
+  /** The written keys, and those of the rows of the written files. */
+  keys(): string[] {
+    return [...this.#operations.keys(), ...[...this.#files.keys()].map(fileKey)];
   }
 
   /** Whether the new value of a key is known without reading it. */
@@ -127,8 +153,8 @@ function asArguments<T>(check: () => T): T {
 }
 
 /** Stands for a file operation in the size of a transaction. The commit counts its row, which is somewhat larger. */
-function weighed(operation: FileOperation | undefined): CoreOperation | undefined {
-  if (!operation) return undefined;
+function weighed(operation: KeyOperation | FileOperation | undefined): CoreOperation | undefined {
+  if (!operation || !("path" in operation)) return operation;
   const content = hasField(operation, "content") ? operation.content : "";
   return {
     op: "put",

@@ -1,11 +1,11 @@
-/** The parameters of the public calls. JavaScript ignores a surplus argument, so a call that gets one warns and shows its form. */
+/** The parameters of the public calls. JavaScript ignores a surplus argument, so a call that gets one is refused and shows its form. */
 
-import { reasonOf } from "../api/errors.js";
+import { isMap } from "node:util/types";
+import { AyesError, reasonOf } from "../api/errors.js";
 import type { Method } from "../async/handled-promises.js";
-import { warnOnce } from "../diagnostics/warnings.js";
 import { tryOr } from "../support/thrown-values.js";
 
-/** `close` is missing, because applications pass it as a listener. A call whose form is `name(…)` checks its arguments itself. */
+/** A call whose form is `name(…)` checks its arguments itself. */
 const FORMS: Readonly<Record<string, string>> = {
   app: `get(key, options) read(keys, options) scan(query, options) scanAll(query, options) keys(query, options) count(prefix, options)
     snapshot(query, options) put(key, value, options) del(key, options) clear(query, options) transact(operations, options)
@@ -14,7 +14,8 @@ const FORMS: Readonly<Record<string, string>> = {
     unschedule(queue, options) uploads(name, storage, options) dashboard(options) constraints() constrain(prefix, rules, options)
     unconstrain(prefix, kinds, options) backup() compact(node) status(options) locks() log(node, limit) share() verify() advance(ms)
     crash(node, plan) restart(node) pause(node) resume(node) cut(one, other, on) delay(one, other, delayMs) repair(node, options)
-    validate(node, validator) validator(node) ballots(node) castVote(txn, node, yes, reason) step(plan) held() release(id) drop(id)`,
+    validate(node, validator) validator(node) ballots(node) castVote(txn, node, yes, reason) step(plan) held() release(id) drop(id)
+    close(…)`,
   collection: `key(id) get(id, options) put(id, value, options) update(id, change, options) del(id, options) clear(query, options)
     scan(query, options) scanAll(query) watch(options)`,
   queue: `send(data, options) trySend(data, options) sendMany(jobs, options) work(handler, options) drain(handler, options) pause()
@@ -24,6 +25,7 @@ const FORMS: Readonly<Record<string, string>> = {
     delete(path, options) copy(source, target, options) rename(source, target, options) stage(source, options) release(content)`,
   uploads: `write(keyOf, source, options) reserve(keyOf, options) keep(key, options) delete(key, options) discard(key) sweep()
     replace(before, after, options)`,
+  worker: "close(…)",
   folders: "attach(name, dir) detach(name) list() undo(name)",
   doubt: "list() resolve(txn, order, options) forget(txn, options)",
   nodes: "add(node, options) remove(node) replace(node, options)",
@@ -39,54 +41,61 @@ const FORMS: Readonly<Record<string, string>> = {
   "t.folder()": "read(path) stat(path) exists(path) list(prefix) write(path, source) delete(path)",
 };
 
-/** Node's own code is at `node:`, Deno's at `ext:`, and Bun's at `internal:`, `native:` or `unknown`. */
-const FOREIGN_FRAME = /^\s*at async |[ (](node|ext|internal|native):|\(unknown\)|node_modules/;
+/** The calls that return no promise, and so throw their refusals. */
+const SYNCHRONOUS =
+  /\.(scanAll|listAll|watch|collection|queue|work|uploads|dashboard|key|observe|record)$|^job\.(retryAfter|fail|cancel)$|^t\.(collection\(\)\.)?(put|del|folder|send|cancel|check|notify|abort|afterCommit)$/;
 
-type Form = { name: string; text: string; count: number; nextIndex: number };
+/** Node's own code is at `node:`, Deno's at `ext:`, Bun's at `internal:`, `native:` or `unknown`, and V8's at `<anonymous>`. */
+const FOREIGN_FRAME = /^\s*at async |[ (](node|ext|internal|native):|\((unknown|<anonymous>)\)|node_modules/;
+
+type Form = { name: string; text: string; count: number; isSynchronous: boolean };
 
 const PARSED = new Map(Object.keys(FORMS).map((handle) => [handle, formsOf(handle)]));
 
 function formsOf(handle: string): Form[] {
   return [...(FORMS[handle] ?? "").matchAll(/(\w+)\((.*?)\)/g)].map(([text, name = "", list = ""]) => {
     const count = list === "…" ? Number.POSITIVE_INFINITY : (list.match(/\w+/g)?.length ?? 0);
-    return { name, text: `${handle}.${text}`, count, nextIndex: 0 };
+    return { name, text: `${handle}.${text}`, count, isSynchronous: SYNCHRONOUS.test(`${handle}.${name}`) };
   });
 }
 
-/** Replaces the calls of a handle by functions that warn of surplus arguments. They are bound, so the handle can be destructured. */
+/** Replaces the calls of a handle by functions that refuse surplus arguments. They are bound, so the handle can be destructured. */
 export function withCheckedCalls<Owner extends object>(handle: string, owner: Owner): Owner {
   for (const form of PARSED.get(handle) ?? []) {
     const call = (owner as Record<string, unknown>)[form.name];
     if (typeof call !== "function") continue;
-    const checked = (...given: unknown[]): unknown => {
-      if (given.length > form.count) tryOr(undefined, () => warnOfSurplus(form, given, checked));
-      return Reflect.apply(call, owner, given);
+    const checked = (...passed: unknown[]): unknown => {
+      const given = meantArguments(form, passed, checked);
+      // Ayes itself passes a reason to `t.abort`.
+      const surplus = given.findIndex((one, at) => at >= form.count && (one ?? null) !== null && !reasonOf(one));
+      if (surplus < 0 || isCallback(checked)) return Reflect.apply(call, owner, given);
+      const refusal = new AyesError("invalid", `argument ${surplus + 1} is one too many for ${form.text}`);
+      if (form.isSynchronous) throw refusal;
+      return Promise.reject(refusal);
     };
     (owner as Record<string, unknown>)[form.name] = checked;
   }
   return owner;
 }
 
-function warnOfSurplus(form: Form, given: readonly unknown[], call: Method): void {
-  // Ayes itself passes a reason to `t.abort`.
-  const surplus = given.findIndex((one, at) => at >= form.count && (one ?? null) !== null && !reasonOf(one));
-  if (surplus < 0 || isIteration(form, given) || isCallback(call)) return;
-  warnOnce("AYES_OPTION", `argument ${surplus + 1} of this call is ignored, because its form is ${form.text}`);
+/** Leaves out what the caller of a callback adds: the index of an iteration, or the event for which `close` is a listener. */
+function meantArguments({ name, count }: Form, given: unknown[], call: Method): unknown[] {
+  if (given.length > count && tryOr(false, () => isIteration(given)))
+    return given.slice(0, isMap(given.at(-1)) ? -1 : -2);
+  if (name === "del" && typeof given[1] === "number" && isCallback(call)) return given.slice(0, 1);
+  return name === "close" && given[0] && isCallback(call) ? [{ deadlineMs: Object(given[0]).deadlineMs }] : given;
 }
 
 /** Whether Node, a library or a `Promise` has called this running function. The application has then not written its arguments. */
 function isCallback(call: Method): boolean {
   const trace = { stack: "" };
   Error.captureStackTrace(trace, call);
-  const [, caller] = trace.stack.split("\n");
+  const [, caller] = tryOr([], () => trace.stack.split("\n"));
   return caller === undefined || FOREIGN_FRAME.test(caller);
 }
 
-/** `map` and `forEach` pass an element, its key and the collection. Iterators pass only a rising index. */
-function isIteration(form: Form, given: readonly unknown[]): boolean {
-  const [key, last, object] = [given.at(-2) as string, given.at(-1), Object(given.at(-1))];
-  if (given.length >= 3) return object.has?.(key) ?? (key in object && Object.is(object[key], given.at(-3)));
-  if (given.length !== 2 || typeof last !== "number" || last > form.nextIndex) return false;
-  form.nextIndex = Math.max(form.nextIndex, last + 1);
-  return true;
+/** `map` and `forEach` pass an element, its key and the collection. */
+function isIteration(given: readonly unknown[]): boolean {
+  const [key, object] = [given.at(-2) as string, Object(given.at(-1))];
+  return given.length >= 3 && (object.has?.(key) ?? (key in object && Object.is(object[key], given.at(-3))));
 }

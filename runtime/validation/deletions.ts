@@ -6,7 +6,7 @@ import { COLLECTION_QUERY_RULES, type CollectionQuery } from "../api/collections
 import { AyesError } from "../api/errors.js";
 import { edits } from "../encoding/text/nearest.js";
 import { describe } from "../support/json-shape.js";
-import { warnOfOptions } from "./options.js";
+import { requireOptions } from "./options.js";
 
 /** The options of reads and transactions, which select no keys. */
 const OPTIONS = ["deadlineMs", "maxAttempts", "protocol", "read", "replica", "signal", "values"];
@@ -37,7 +37,7 @@ export function checkCollectionClear(query: CollectionQuery): CollectionQuery {
     (name) => !Object.hasOwn(COLLECTION_QUERY_RULES, name) && (bounds.includes(undefined) || isFilter(name)),
   );
   if (ignored !== undefined) throw refusal(`collection.clear() cannot select by ${describe(ignored)}`, next);
-  warnOfOptions("collection.clear", query, COLLECTION_QUERY_RULES);
+  requireOptions("collection.clear", query, COLLECTION_QUERY_RULES);
   return query;
 }
 
@@ -54,7 +54,7 @@ export function requireNoSecondFilter(options: unknown): void {
   const ignored = fieldsOf(Object(options)).find(isFilter);
   if (ignored !== undefined)
     throw refusal(`clear() cannot select by ${describe(ignored)} in its second argument`, "pass a single query");
-  warnOfOptions("t.clear", options, {});
+  requireOptions("t.clear", options, {});
 }
 
 /** The fields that can select something. */

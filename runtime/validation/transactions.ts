@@ -182,6 +182,7 @@ function checkCheck(check: unknown, name: string): CoreCheck {
     case "equals":
       return { key, is, value: encodeValue(record.value, `${name}.value`) };
     case "version":
+      if (record.version === undefined) return { key, is: "absent" };
       return { key, is, version: checkId(record.version, `${name}.version`) };
   }
 }

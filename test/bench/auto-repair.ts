@@ -13,7 +13,7 @@ const BATCH = 500;
 const CLIENTS = 4;
 
 async function fill(data: string): Promise<void> {
-  const cluster = await open({ data });
+  const cluster = await open({ data, aborts: "return" });
   for (let start = 0; start < keys; start += BATCH) {
     const names = Array.from({ length: BATCH }, (_, index) => `key-${start + index}`);
     await cluster.transact(names.map((key) => ({ op: "put", key, value: "v".repeat(100) })));
@@ -30,7 +30,7 @@ async function measure(data: string, hosts: "threads" | "processes", finder: str
     if (event === "scrub-finding" || event === "node-damaged") at.found ??= performance.now();
     at.started ||= event === "auto-repair-started";
   };
-  const cluster = await open({ data, hosts, autoRepair: true, log });
+  const cluster = await open({ data, hosts, autoRepair: true, log, aborts: "return" });
   const clients = Array.from({ length: CLIENTS }, async (_, client) => {
     while (at.committed === undefined) {
       const { outcome } = await cluster.put(`load-${client}`, 1);

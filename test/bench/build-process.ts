@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { drive, KEY_PREFIX, type Load, newBoard, preload } from "../../cli/prove/bench/load.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type * as Client from "../../runtime/client.js";
 import { LOAD } from "./applications.js";
 import { type Server, startAyes } from "./ayes-server.js";
@@ -32,7 +32,7 @@ export type Request = { workload: Workload; forMs: number };
 /** One build with its clusters. */
 class Build {
   readonly #client: string;
-  readonly #clusters: Cluster[] = [];
+  readonly #clusters: ReturningCluster[] = [];
   #server: Server | undefined;
   readonly #killed = mkdtempSync(join(tmpdir(), "ayes-killed-"));
 
@@ -43,7 +43,7 @@ class Build {
   async begin(): Promise<void> {
     const { open } = await this.#module();
     for (const replicas of [3, 1]) {
-      const cluster = await open({ temporary: true, replicas });
+      const cluster = await open({ temporary: true, replicas, aborts: "return" });
       this.#clusters.push(cluster);
       await preload(cluster, LOAD, newBoard());
       const endAt = performance.now() + WARM_UP_LIMIT_MS;
@@ -62,8 +62,8 @@ class Build {
   }
 
   measure({ workload, forMs }: Request): Promise<Measured> {
-    const [cluster, single] = this.#clusters as [Cluster, Cluster];
-    const rate = async (of: Cluster, load: Partial<Load>) => {
+    const [cluster, single] = this.#clusters as [ReturningCluster, ReturningCluster];
+    const rate = async (of: ReturningCluster, load: Partial<Load>) => {
       const startedWith = process.cpuUsage();
       const { committed, reads, tookMs, transactionLatency } = await drive(of, { ...LOAD, forMs, ...load }, newBoard());
       const { user, system } = process.cpuUsage(startedWith);

@@ -1,7 +1,7 @@
 /** Clients that all add to one key, beside clients that add to keys of their own: by plain writes, and by functions. */
 
 import { newBoard, preload } from "../../cli/prove/bench/load.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { LOAD, type Row, ratio } from "./applications.js";
 import { rateOf } from "./functions.js";
@@ -14,7 +14,7 @@ type Rates = { writes: number; functions: number; mostAttempts: number };
 const KEYS = 100_000;
 
 export async function counterRows(rounds: number, forMs: number): Promise<Row[]> {
-  const cluster = await open({ temporary: true });
+  const cluster = await open({ temporary: true, aborts: "return" });
   await preload(cluster, LOAD, newBoard());
   const shared: Rates[] = [];
   const own: Rates[] = [];
@@ -35,7 +35,7 @@ export async function counterRows(rounds: number, forMs: number): Promise<Row[]>
   ];
 }
 
-async function measure(cluster: Cluster, counter: Counter, forMs: number): Promise<Rates> {
+async function measure(cluster: ReturningCluster, counter: Counter, forMs: number): Promise<Rates> {
   let calls = 0;
   let mostAttempts = 0;
   const writes = await rateOf(forMs, async () => {

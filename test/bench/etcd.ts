@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, type EtcdUrl, type ThrowingStore } from "../../runtime/client.js";
+import { connect, type EtcdUrl, type Store } from "../../runtime/client.js";
 import { EtcdServer } from "../servers/etcd-server.js";
 import { atMost, type Row } from "./applications.js";
 import { median } from "./median.js";
@@ -20,7 +20,7 @@ async function withEtcd(measure: (server: EtcdServer) => Promise<Row[]>): Promis
   return measure(server).finally(() => server.stop());
 }
 
-function connectTo(url: string): Promise<ThrowingStore> {
+function connectTo(url: string): Promise<Store> {
   return connect(url as EtcdUrl, { aborts: "throw", log: () => undefined });
 }
 
@@ -102,7 +102,7 @@ async function pauseOf(server: EtcdServer, fault: string, role: string, first: n
 }
 
 /** A client picks its first member at random, before its first request. */
-function connectAt(server: EtcdServer, place: number): Promise<ThrowingStore> {
+function connectAt(server: EtcdServer, place: number): Promise<Store> {
   const { random } = Math;
   Math.random = () => (place + random()) / 3;
   return connectTo(server.url()).finally(() => Object.assign(Math, { random }));

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { open as openFile, readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { type Row, ratio } from "./applications.js";
 import { rateOf } from "./functions.js";
@@ -25,7 +25,7 @@ type Sample = { name: string; rate: number };
 /** What is measured, and what it has to be. */
 export async function fileRows(rounds: number, forMs: number): Promise<Row[]> {
   const place = mkdtempSync(join(tmpdir(), "ayes-bench-"));
-  const cluster = await open({ data: join(place, "data") });
+  const cluster = await open({ data: join(place, "data"), aborts: "return" });
   try {
     const samples: Sample[] = [];
     // The first round compiles the code.
@@ -46,7 +46,7 @@ export async function fileRows(rounds: number, forMs: number): Promise<Row[]> {
   }
 }
 
-async function oneRound(cluster: Cluster, plain: string, forMs: number): Promise<Sample[]> {
+async function oneRound(cluster: ReturningCluster, plain: string, forMs: number): Promise<Sample[]> {
   const contents = Array.from({ length: LARGE_COUNT }, () => randomBytes(LARGE_BYTES));
   const paths = contents.map((_, index) => join(plain, `large-${index}`));
   return [
@@ -67,11 +67,11 @@ async function megabytes<T>(list: readonly T[], work: (item: T, index: number) =
   return (list.length * MEGABYTES * 1000) / (performance.now() - start);
 }
 
-async function write(cluster: Cluster, path: string, bytes: Uint8Array): Promise<boolean> {
+async function write(cluster: ReturningCluster, path: string, bytes: Uint8Array): Promise<boolean> {
   return (await cluster.files.write(path, bytes)).outcome === "committed";
 }
 
-async function put(cluster: Cluster): Promise<boolean> {
+async function put(cluster: ReturningCluster): Promise<boolean> {
   return (await cluster.put(`bench/${anyName()}`, "v".repeat(98))).outcome === "committed";
 }
 
@@ -79,7 +79,7 @@ function anyName(): number {
   return Math.floor(Math.random() * 100_000);
 }
 
-async function read(cluster: Cluster, path: string): Promise<void> {
+async function read(cluster: ReturningCluster, path: string): Promise<void> {
   for await (const _ of await cluster.files.read(path));
 }
 
@@ -101,7 +101,7 @@ async function readPlain(path: string): Promise<void> {
 }
 
 /** Files per second: a folder that is copied file by file, and the same one that becomes files of the cluster at once. */
-async function folders(cluster: Cluster, source: string): Promise<Sample[]> {
+async function folders(cluster: ReturningCluster, source: string): Promise<Sample[]> {
   mkdirSync(source);
   for (let index = 0; index < FOLDER_FILES; index += 1) {
     writeFileSync(join(source, String(index)), randomBytes(FOLDER_FILE_BYTES));

@@ -1,11 +1,11 @@
 /** Measures rates with 64 concurrent clients. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 
 const CLIENTS = 64;
 
 /** Commits per second when all clients read and write one key. */
-export function hotKeyRate(cluster: Cluster, key: string, forMs: number): Promise<number> {
+export function hotKeyRate(cluster: ReturningCluster, key: string, forMs: number): Promise<number> {
   return rateOf(forMs, async () => {
     const { outcome } = await cluster.transaction(async (t) => {
       const { value } = await t.get(key);

@@ -6,7 +6,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import { open } from "../../runtime/client.js";
 import { Ledger, violationsOf } from "../crash/replicas/ledger.js";
@@ -32,7 +32,14 @@ async function outageMs(
   fault: (typeof FAULTS)[number],
 ): Promise<number> {
   const watchdogMs = fault === "freezes, with the watchdog" ? WATCHDOG_MS : undefined;
-  await using cluster = await open({ ...options, temporary: true, hosts: "processes", chaos: true, watchdogMs });
+  await using cluster = await open({
+    ...options,
+    temporary: true,
+    hosts: "processes",
+    chaos: true,
+    watchdogMs,
+    aborts: "return",
+  });
   const ledger = new Ledger(cluster);
   await sleep(500 + Math.random() * 200);
   const status = await cluster.status();
@@ -50,7 +57,7 @@ async function outageMs(
   return tookMs;
 }
 
-async function commitsAgain(cluster: Cluster, isKeyed: boolean): Promise<boolean> {
+async function commitsAgain(cluster: ReturningCluster, isKeyed: boolean): Promise<boolean> {
   for (let key = 0, end = performance.now() + STOPPED_MS; performance.now() < end; key += 1) {
     if (
       (await cluster.put(`probe/${key}`, 1, { deadlineMs: 500, ...(isKeyed && { id: `probe-${key}` }) })).outcome ===
@@ -78,7 +85,7 @@ async function table(runs = 5): Promise<void> {
 async function overload(minutes = 10): Promise<void> {
   const value = "x".repeat(20_000);
   for (const hosts of ["threads", "processes"] as const) {
-    await using cluster = await open({ temporary: true, hosts, watchdogMs: WATCHDOG_MS });
+    await using cluster = await open({ temporary: true, hosts, watchdogMs: WATCHDOG_MS, aborts: "return" });
     const end = performance.now() + minutes * 30_000;
     const outcomes: Record<string, number> = {};
     const client = async (_: unknown, index: number): Promise<void> => {

@@ -1,7 +1,7 @@
 /** Compares nodes in processes with nodes in threads, with 64 clients that put. */
 
 import { drive, newBoard, preload } from "../../cli/prove/bench/load.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { LOAD, type Row, ratio } from "./applications.js";
 import { median } from "./median.js";
@@ -9,8 +9,8 @@ import { median } from "./median.js";
 const WARM_UP_MS = 4000;
 
 export async function hostRows(rounds: number, forMs: number): Promise<Row[]> {
-  const threads = await open({ temporary: true, hosts: "threads" });
-  const processes = await open({ temporary: true, hosts: "processes" });
+  const threads = await open({ temporary: true, hosts: "threads", aborts: "return" });
+  const processes = await open({ temporary: true, hosts: "processes", aborts: "return" });
   for (const cluster of [threads, processes]) {
     await preload(cluster, LOAD, newBoard());
     await putRate(cluster, WARM_UP_MS);
@@ -25,7 +25,7 @@ export async function hostRows(rounds: number, forMs: number): Promise<Row[]> {
   return [ratio("puts with nodes in processes / in threads", median(inProcesses), median(inThreads), 0.5)];
 }
 
-async function putRate(cluster: Cluster, forMs: number): Promise<number> {
+async function putRate(cluster: ReturningCluster, forMs: number): Promise<number> {
   const { committed, tookMs } = await drive(cluster, { ...LOAD, forMs }, newBoard());
   return (committed * 1000) / tookMs;
 }

@@ -39,7 +39,7 @@ async function megabytesByMinute(site: Site, minutes: number): Promise<number[]>
 }
 
 async function measure(site: Site, minutes: number, set: (isOut: boolean) => Promise<void>) {
-  await using app = await connect(site.url, { log: () => undefined });
+  await using app = await connect(site.url, { log: () => undefined, aborts: "return" });
   let [sent, committedAt] = [0, 0];
   const write = async () => {
     const { outcome } = await app.put(`document/${sent++}`, VALUE).catch(() => ({ outcome: "unknown" }));

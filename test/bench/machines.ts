@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
@@ -20,7 +20,7 @@ export async function machineRows(rounds: number): Promise<Row[]> {
   await runAyes(folder, ["cert", ...["A", ...PARTICIPANTS].map((id) => `${id}=127.0.0.1`)]);
   const rows: Row[] = [];
   for (const count of [1, 2]) {
-    const near = await open({ temporary: true, hosts: "processes", replicas: count });
+    const near = await open({ temporary: true, hosts: "processes", replicas: count, aborts: "return" });
     rows.push(await rowOf(`one machine, ${count} of its processes with data`, near, rounds));
     await near.close();
     const ids = PARTICIPANTS.slice(0, count);
@@ -31,7 +31,12 @@ export async function machineRows(rounds: number): Promise<Row[]> {
       return startAyes(folder, [...words, "--data", `${count}-${id}`, "--cert", `certs/${id}`]);
     });
     const running = await Promise.all(servers);
-    const far = await open({ data: join(folder, `${count}-A`), participants, cert: join(folder, "certs/A") });
+    const far = await open({
+      data: join(folder, `${count}-A`),
+      participants,
+      cert: join(folder, "certs/A"),
+      aborts: "return",
+    });
     rows.push(await rowOf(`a coordinator and ${count} with data, each on a machine`, far, rounds));
     await far.close();
     await Promise.all(running.map(({ stop }) => stop()));
@@ -40,7 +45,7 @@ export async function machineRows(rounds: number): Promise<Row[]> {
   return rows;
 }
 
-async function rowOf(name: string, cluster: Cluster, rounds: number): Promise<Row> {
+async function rowOf(name: string, cluster: ReturningCluster, rounds: number): Promise<Row> {
   let next = 0;
   const put = () => cluster.put(`key/${next++}`, VALUE);
   for (let count = 0; count < WARM_UP; count += 1) await put();
@@ -61,7 +66,7 @@ async function rowOf(name: string, cluster: Cluster, rounds: number): Promise<Ro
   return { name, value: median(medians), bound: "", holds: true, of };
 }
 
-async function costs(cluster: Cluster): Promise<{ flushes: number; messages: number }> {
+async function costs(cluster: ReturningCluster): Promise<{ flushes: number; messages: number }> {
   const { nodes } = await cluster.status();
   const sum = (what: "flushes" | "messages") => nodes.reduce((all, { details }) => all + (details?.[what] ?? 0), 0);
   return { flushes: sum("flushes"), messages: sum("messages") };

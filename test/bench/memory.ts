@@ -66,7 +66,7 @@ export async function memoryRows(beside?: string): Promise<Row[]> {
 /** An hour with about 30 puts and 30 reads a second, in which the nodes are killed in turn. It starts from a full history. */
 export function memoryHourRows(): Promise<Row[]> {
   return withServer(HERE, { words: ["--chaos"] }, async ({ pid, url }) => {
-    await using app = await connect(url);
+    await using app = await connect(url, { aborts: "return" });
     // One client writes, because concurrent puts share their commits and leave a smaller history.
     await repeat(FULL_HISTORY, 1, (index) => app.put(keyOf(index), VALUE, PATIENT));
     const nodes = (await app.status()).nodes.map(({ id }) => id);

@@ -8,7 +8,7 @@ import { join as joinPath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { until } from "../../cli/terminal/polling.js";
-import type { ThrowingStore } from "../../runtime/api/store.js";
+import type { Store as WholeStore } from "../../runtime/api/store.js";
 import { connect, join, open, postgres } from "../../runtime/client.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import type { Row } from "./applications.js";
@@ -24,7 +24,7 @@ const STEP = 7_919_003;
 /** Makes the server answer each message with the size of its live heap. */
 const HEAP_PROBE = `data:text/javascript,process.on("message",()=>{gc();process.send(process.memoryUsage().heapUsed)})`;
 
-type Store = Pick<ThrowingStore, "put" | "transact" | "work" | "queue">;
+type Store = Pick<WholeStore, "put" | "transact" | "work" | "queue">;
 /** Stores this many more items. */
 type Filler = (count: number) => Promise<void>;
 type Kind = { name: string; count: number; fillerFor(store: Store): Filler };

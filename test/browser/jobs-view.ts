@@ -1,7 +1,7 @@
 /** The pages for jobs on a cluster: what they tell apart, and what operators do there. */
 
 import { until } from "../../cli/terminal/polling.js";
-import type { Store } from "../../runtime/client.js";
+import type { ReturningStore } from "../../runtime/client.js";
 import { connect } from "../fixture.js";
 import { Scene } from "../runtime/uploads/scene.js";
 import type { Test } from "../tap.js";
@@ -23,7 +23,7 @@ export async function jobsAreLookedAfter(t: Test, visit: Visit): Promise<void> {
   await deletionsAreExplained(t, visit, shop);
 }
 
-async function deletionsAreExplained(t: Test, visit: Visit, shop: Store): Promise<void> {
+async function deletionsAreExplained(t: Test, visit: Visit, shop: ReturningStore): Promise<void> {
   const scene = new Scene(shop);
   const key = await scene.write();
   await scene.uploads.delete("old.png", { delayMs: 1e8 });
@@ -38,7 +38,7 @@ async function deletionsAreExplained(t: Test, visit: Visit, shop: Store): Promis
   await scene.uploads.keep(key);
 }
 
-async function fill(shop: Store, url: string): Promise<void> {
+async function fill(shop: ReturningStore, url: string): Promise<void> {
   const mails = shop.queue("mails");
   for (const id of ["ann", "bob", "flaky", "fine"]) await mails.send({ to: id }, { id });
   await mails.drain(
@@ -82,7 +82,7 @@ async function statesAreToldApart(t: Test, visit: Visit): Promise<void> {
   }
 }
 
-async function selectionIsChanged(t: Test, visit: Visit, shop: Store): Promise<void> {
+async function selectionIsChanged(t: Test, visit: Visit, shop: ReturningStore): Promise<void> {
   const mails = shop.queue("mails");
   await visit.open("jobs/mails");
   for (const id of ["ann", "flaky", "later"]) await visit.page.getByLabel(`Select ${id}`).check();
@@ -111,7 +111,7 @@ async function selectionIsChanged(t: Test, visit: Visit, shop: Store): Promise<v
   await visit.miss("[data-schedule]");
 }
 
-async function jobIsFoundAndStaysText(t: Test, visit: Visit, shop: Store): Promise<void> {
+async function jobIsFoundAndStaysText(t: Test, visit: Visit, shop: ReturningStore): Promise<void> {
   const id = `${HOSTILE_TEXT}?&#/%`;
   const queue = shop.queue("hostile");
   await queue.send(HOSTILE, { id, group: HOSTILE_TEXT });
@@ -139,7 +139,7 @@ async function jobIsFoundAndStaysText(t: Test, visit: Visit, shop: Store): Promi
   await visit.see(".empty", "This job does not exist");
 }
 
-async function pagesAreTurned(t: Test, visit: Visit, shop: Store): Promise<void> {
+async function pagesAreTurned(t: Test, visit: Visit, shop: ReturningStore): Promise<void> {
   const ids = Array.from({ length: 26 }, (_, index) => `job-${index}`);
   await shop.transaction((t) => {
     for (const [index, id] of ids.entries()) t.send("many", index, { id, delayMs: 1e8 + 1000 * index });

@@ -5,7 +5,7 @@ import { hostname } from "node:os";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Store } from "../../runtime/client.js";
+import type { ReturningStore } from "../../runtime/client.js";
 import { Shell } from "../cli/shell.js";
 import { join } from "../fixture.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
@@ -23,7 +23,7 @@ const SAGA = "jobs/checkout?job=order-7";
 /** The payment service, with the charges that it has not refunded. */
 type Payments = { refundsWork: boolean; charges: Set<string> };
 
-function runShop(app: Store, payments: Payments): void {
+function runShop(app: ReturningStore, payments: Payments): void {
   const options = { backoffMs: 200, maxAttempts: 2 };
   app.queue<{ order: number }>("checkout").work(async (job) => {
     const undo = (queue: string) => ({ undo: { queue, data: job.data } });
@@ -115,7 +115,7 @@ async function sagaIsCleared(visit: Visit): Promise<void> {
   await visit.see("[data-tone=good] h1", "All is well");
 }
 
-async function childIsShown(visit: Visit, app: Store): Promise<void> {
+async function childIsShown(visit: Visit, app: ReturningStore): Promise<void> {
   await app.send("parcels", null, { id: "parcel-1" });
   await app.queue("parcels").drain((job) => job.child("label", "labels", null));
   await visit.open("jobs/parcels?job=parcel-1");
@@ -124,7 +124,7 @@ async function childIsShown(visit: Visit, app: Store): Promise<void> {
   await visit.see(".job-notice", "the child label of the saga parcels / parcel-1");
 }
 
-async function childsErrorIsShownOnce(t: Test, visit: Visit, app: Store): Promise<void> {
+async function childsErrorIsShownOnce(t: Test, visit: Visit, app: ReturningStore): Promise<void> {
   await app.queue("labels").drain((job) => job.fail("the printer is out of paper"));
   await app.queue("parcels").drain((job) => job.child("label", "labels", null));
   await visit.open("jobs/parcels?job=parcel-1");
@@ -134,7 +134,7 @@ async function childsErrorIsShownOnce(t: Test, visit: Visit, app: Store): Promis
   t.notMatch(page, /queue\.retry/);
 }
 
-async function followedFailureIsShown(t: Test, visit: Visit, app: Store, strict: boolean): Promise<void> {
+async function followedFailureIsShown(t: Test, visit: Visit, app: ReturningStore, strict: boolean): Promise<void> {
   const orders = app.queue(`orders-${strict}`);
   const id = "order-8";
   await orders.send(null, { id });

@@ -2,7 +2,7 @@
 
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 
 /** Paths, and what is in each. */
 export type Contents = Readonly<Record<string, string>>;
@@ -24,7 +24,7 @@ export function contentsOf(root: string): Contents {
 }
 
 /** All files of a folder of a cluster. */
-export async function contentsIn(cluster: Cluster, prefix: string): Promise<Contents> {
+export async function contentsIn(cluster: ReturningCluster, prefix: string): Promise<Contents> {
   const contents: Record<string, string> = {};
   for await (const { path } of cluster.files.listAll({ prefix })) {
     contents[path.slice(prefix.length)] = await (await cluster.files.read(path)).text();

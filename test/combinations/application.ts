@@ -1,6 +1,6 @@
 /** Starts the application of a configuration, together with a second instance of Ayes that observes the keys and competes for them. */
 
-import type { Store, Stores } from "../../runtime/client.js";
+import type { ReturningStore, Stores } from "../../runtime/client.js";
 import { layoutOf } from "../../runtime/participants/database/layout.js";
 import { defaultDeadlines, serve } from "../fixture.js";
 import { PgBouncerServer } from "../servers/pgbouncer-server.js";
@@ -13,13 +13,13 @@ import { createDatabase, type OwnedDatabase } from "./provisioning.js";
 import type { Servers } from "./servers.js";
 import * as forSqlite from "./sqlite-clients.js";
 
-export type Shop = Store<Stores>;
+export type Shop = ReturningStore<Stores>;
 export type Part = { database: OwnedDatabase; client: Client; connections: number; address: Address };
 export type Application = {
   configuration: Configuration;
   shop: Shop;
   /** The observer has no pool in common with the application, except for the single connection of PGlite. */
-  observer: Store;
+  observer: ReturningStore;
   /** `second` exists only in a configuration with two databases. */
   parts: Readonly<Record<Side, Part>>;
 };

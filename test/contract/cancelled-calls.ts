@@ -1,10 +1,10 @@
 /** What every store promises a caller that ends its wait by an `AbortSignal`. */
 
 import { until } from "../../cli/terminal/polling.js";
-import type { Store } from "../../runtime/client.js";
+import type { ReturningStore } from "../../runtime/client.js";
 import type { Test } from "../tap.js";
 
-export async function cancelledCalls(t: Test, store: Store): Promise<void> {
+export async function cancelledCalls(t: Test, store: ReturningStore): Promise<void> {
   const ended = AbortSignal.abort(new Error("the browser has gone"));
   const cancelled = { code: "cancelled" };
 
@@ -51,7 +51,7 @@ export async function cancelledCalls(t: Test, store: Store): Promise<void> {
   await t.test("a wait for changes", (t) => cancelledWait(t, store));
 }
 
-async function cancelledAfterRead(t: Test, store: Store): Promise<void> {
+async function cancelledAfterRead(t: Test, store: ReturningStore): Promise<void> {
   const running = new AbortController();
   let hasRead = false;
   const work = store.transaction(
@@ -68,7 +68,7 @@ async function cancelledAfterRead(t: Test, store: Store): Promise<void> {
   t.match(await work, { outcome: "aborted", why: { code: "cancelled" }, attempts: 1 });
 }
 
-async function cancelledWait(t: Test, store: Store): Promise<void> {
+async function cancelledWait(t: Test, store: ReturningStore): Promise<void> {
   const { position } = await store.changes();
   const waiting = new AbortController();
   const changes = store.changes({ since: position, deadlineMs: 60_000, signal: waiting.signal });

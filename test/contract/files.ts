@@ -1,7 +1,7 @@
 /** What the files of every `Store` guarantee. The rules also run in a cluster, which defines the results and the error codes. */
 
 import { randomBytes } from "node:crypto";
-import type { Operation, Store } from "../../runtime/client.js";
+import type { Operation, ReturningStore } from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
 import type { Tried } from "../runtime/jobs/shops.js";
 
@@ -10,7 +10,7 @@ const COMMITTED = { outcome: "committed" };
 const refused = (code: string, file: string): object => ({ outcome: "aborted", why: { code, file } });
 const write = (path: string): Operation => ({ op: "writeFile", path, content: path });
 
-export async function holds({ files }: Pick<Store, "files">, path: string, bytes: Buffer): Promise<boolean> {
+export async function holds({ files }: Pick<ReturningStore, "files">, path: string, bytes: Buffer): Promise<boolean> {
   return bytes.equals(await (await files.read(path, GENEROUS)).bytes());
 }
 

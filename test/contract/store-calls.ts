@@ -1,11 +1,11 @@
 /** What every store promises of the calls that list and delete many keys, wherever its keys are. */
 
-import type { Store } from "../../runtime/client.js";
+import type { ReturningStore } from "../../runtime/client.js";
 import type { Test } from "../tap.js";
 
 const KEYS = Array.from({ length: 150 }, (_, index) => `many/${String(index).padStart(3, "0")}`);
 
-type Subtest = (t: Test, store: Store) => Promise<void>;
+type Subtest = (t: Test, store: ReturningStore) => Promise<void>;
 
 const PROMISES: Record<string, Subtest> = {
   "a plain list of keys does not end where their values fill a page": async (t, store) => {
@@ -115,7 +115,7 @@ const PROMISES: Record<string, Subtest> = {
 };
 
 /** `atOnce`: how many keys it writes in one transaction. */
-export async function storeCalls(t: Test, store: Store, atOnce = KEYS.length): Promise<void> {
+export async function storeCalls(t: Test, store: ReturningStore, atOnce = KEYS.length): Promise<void> {
   for (let from = 0; from < KEYS.length; from += atOnce) {
     await store.transact(KEYS.slice(from, from + atOnce).map((key) => ({ op: "put", key, value: { key } })));
   }

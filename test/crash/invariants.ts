@@ -2,7 +2,7 @@
 
 import { isEnd, type LogRecord } from "../../actors/record.js";
 import { settle } from "../../cli/prove/torture/health.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { NodeStatus } from "../../runtime/api/cluster/status.js";
 import type { ReadResult } from "../../runtime/api/reads.js";
 import { type History, receiptOf } from "./load.js";
@@ -12,7 +12,7 @@ const LISTING_LIMIT = 10_000;
 const AT_ONCE = 100;
 
 /** Checks a running cluster against what its clients were told. Each string of the answer is a broken promise. */
-export async function violations(cluster: Cluster, history: History): Promise<string[]> {
+export async function violations(cluster: ReturningCluster, history: History): Promise<string[]> {
   const unsettled = await settle(cluster);
   if (unsettled) return [unsettled];
   const nodes = (await cluster.status()).nodes;
@@ -24,7 +24,10 @@ export async function violations(cluster: Cluster, history: History): Promise<st
 }
 
 /** Asking again by id must give the answer that was given, and settles what was unknown. */
-async function askAgain(cluster: Cluster, history: History): Promise<{ committed: Set<string>; violations: string[] }> {
+async function askAgain(
+  cluster: ReturningCluster,
+  history: History,
+): Promise<{ committed: Set<string>; violations: string[] }> {
   const committed = new Set<string>();
   const found: string[] = [];
   await inBatches([...history], async ([txn, { outcome: told }]) => {
@@ -38,7 +41,11 @@ async function askAgain(cluster: Cluster, history: History): Promise<{ committed
 }
 
 /** No transaction is committed in one log and aborted in another, or in the coordinator's answer. */
-async function disagreements(cluster: Cluster, nodes: NodeStatus[], committed: ReadonlySet<string>): Promise<string[]> {
+async function disagreements(
+  cluster: ReturningCluster,
+  nodes: NodeStatus[],
+  committed: ReadonlySet<string>,
+): Promise<string[]> {
   const coordinators = nodes.filter(({ role }) => role !== "replica").length;
   const found: string[] = [];
   for (const { id, role } of nodes) {
@@ -64,7 +71,7 @@ function endOf(record: LogRecord): { kind: string; txn: string; outcome: string 
 
 /** Committed transactions took effect on every replica, all others on none, and all replicas hold the same. */
 async function wrongEffects(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   replicas: readonly string[],
   history: History,
   committed: ReadonlySet<string>,

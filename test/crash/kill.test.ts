@@ -1,6 +1,6 @@
 /** Real crashes: `kill -9` of node processes under load, at every named point of two-phase commit. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { sample } from "../sample.js";
 import { t } from "../tap.js";
 import { pointBlows } from "./points.js";
@@ -10,7 +10,7 @@ import { survives } from "./scenario.js";
 const TOLD = [[], ["n1", "n3"]].map((targets) => ({
   name: `c1 dies when its decision was told to [${targets}]`,
   victims: ["c1"],
-  strike: (cluster: Cluster) => cluster.crash("c1", { at: "partial-decision", targets }),
+  strike: (cluster: ReturningCluster) => cluster.crash("c1", { at: "partial-decision", targets }),
 }));
 
 t.test("kill -9 at each point, one after the other", async (t) => {

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProtocolName } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { Operation, Result } from "../../runtime/api/operations.js";
 
 /** What each transaction was told, in the order of the answers. */
@@ -48,14 +48,14 @@ export function receiptOf(txn: string): string {
 export class Load {
   readonly history: History = new Map();
   committed = 0;
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #options: LoadOptions;
   readonly #random: () => number;
   readonly #clients: Promise<void>[];
   #begun = 0;
   #over = false;
 
-  constructor(cluster: Cluster, options: Partial<LoadOptions> = {}) {
+  constructor(cluster: ReturningCluster, options: Partial<LoadOptions> = {}) {
     this.#cluster = cluster;
     this.#options = { ...DEFAULT_LOAD, ...options };
     this.#random = randomFrom(this.#options.seed);

@@ -4,7 +4,7 @@ import type { ProtocolName } from "../../actors/transaction.js";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { defaultDeadlines } from "../fixture.js";
@@ -24,9 +24,9 @@ export type Blow = {
   /** Whom it ends. */
   victims: readonly string[];
   /** Plans the crash, or does it. */
-  strike(cluster: Cluster, before: Status, t: Test): Promise<void>;
+  strike(cluster: ReturningCluster, before: Status, t: Test): Promise<void>;
   /** While the victims are away for good: whatever brings them back. */
-  revive?(cluster: Cluster, load: Load, t: Test): Promise<void>;
+  revive?(cluster: ReturningCluster, load: Load, t: Test): Promise<void>;
 };
 
 const QUICK = { resendAfterMs: 100, inquireAfterMs: 100 };
@@ -49,7 +49,12 @@ export async function survives(t: Test, { protocol = "2pc", ...options }: Ground
   t.same(storeViolations(readStores(data)), [], "every invariant holds in the stores");
 }
 
-async function outlives(t: Test, cluster: Cluster, load: Load, { victims, strike, revive }: Blow): Promise<void> {
+async function outlives(
+  t: Test,
+  cluster: ReturningCluster,
+  load: Load,
+  { victims, strike, revive }: Blow,
+): Promise<void> {
   await committed(load, "the load runs");
   const before = await cluster.status();
   await strike(cluster, before, t);

@@ -6,7 +6,7 @@ import { settle } from "../../cli/prove/torture/health.js";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { readStores, type StoreContents } from "../../cli/prove/torture/stores.js";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../fixture.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
@@ -49,7 +49,7 @@ t.test("real processes", async (t) => {
   }
 });
 
-async function failAll(cluster: Cluster, txn: string, hits: Record<string, number>): Promise<void> {
+async function failAll(cluster: ReturningCluster, txn: string, hits: Record<string, number>): Promise<void> {
   for (const [node, hit] of Object.entries(hits)) {
     await cluster.crash(node, { at: "before-commit", txn, hit, restart: false });
   }
@@ -62,7 +62,7 @@ async function failAll(cluster: Cluster, txn: string, hits: Record<string, numbe
   for (const node of await upOf(cluster)) await cluster.crash(node, { restart: false }).catch(() => undefined);
 }
 
-type Return = { cluster: Cluster; txn: string; order: readonly string[]; data: string };
+type Return = { cluster: ReturningCluster; txn: string; order: readonly string[]; data: string };
 
 async function comeBack(t: Test, { cluster, txn, order, data }: Return): Promise<void> {
   const stores = readStores(data);
@@ -102,12 +102,12 @@ function knows(log: readonly LogRecord[], txn: string): boolean {
   return own.length === 0 || own.some(isEnd);
 }
 
-async function upOf(cluster: Cluster): Promise<string[]> {
+async function upOf(cluster: ReturningCluster): Promise<string[]> {
   const status = await cluster.status();
   return NODES.filter((node) => nodeOf(status, node).state === "up");
 }
 
-async function waitsFor(cluster: Cluster, txn: string, missing: readonly string[]): Promise<boolean> {
+async function waitsFor(cluster: ReturningCluster, txn: string, missing: readonly string[]): Promise<boolean> {
   const doubt = (await cluster.status()).inDoubt.find((one) => one.txn === txn);
   return missing.some((node) => doubt?.waitingFor.includes(node));
 }

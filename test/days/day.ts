@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { Random } from "../../cli/prove/simulation/random.js";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { Serving } from "../../runtime/server/http/server.js";
 import { connect, open, serve, settled } from "../fixture.js";
 import { DEEDS, SHARED, scan, sessions } from "./deeds.js";
@@ -20,7 +20,7 @@ export async function day(seed: number): Promise<string[]> {
   const { late, ...options } = planOf(random);
   const cluster = await open({ temporary: true, chaos: true, ...options });
   const serving = await serve(cluster);
-  const links: Cluster[] = [];
+  const links: ReturningCluster[] = [];
   try {
     if (late) await cluster.delay(...late);
     const people: Person[] = [];
@@ -50,7 +50,7 @@ function planOf(random: Random) {
   return { replicas, membership, coordinators, protocol, hosts, late };
 }
 
-async function doorTo(cluster: Cluster, { port }: Serving, random: Random): Promise<Door> {
+async function doorTo(cluster: ReturningCluster, { port }: Serving, random: Random): Promise<Door> {
   const again = () => connect(`http://127.0.0.1:${port}`);
   return { db: random.chance(0.5) ? await again() : cluster, again };
 }
@@ -82,7 +82,7 @@ async function live(person: Person): Promise<void> {
 }
 
 /** When all have gone home: what had its time is gone, all replicas hold the same, and no node has failed. */
-async function eveningOf(cluster: Cluster, people: readonly Person[]): Promise<string[]> {
+async function eveningOf(cluster: ReturningCluster, people: readonly Person[]): Promise<string[]> {
   const overdue = people.flatMap(({ model }) => model.overdue(performance.now() + 1000));
   await until(`these have expired: ${overdue}`, async () => {
     const found = await Promise.all(overdue.map((key) => cluster.get(key)));

@@ -1,16 +1,16 @@
 /** Somebody who uses a cluster as people do, and knows at each moment what it must answer. */
 
 import type { Random } from "../../cli/prove/simulation/random.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { Result, Value } from "../../runtime/api/operations.js";
 import { Model } from "./model.js";
 
 /** A cluster as one person reaches it, and how to reach it once more, where it listens. */
-export type Door = { db: Cluster; again: (() => Promise<Cluster>) | undefined };
+export type Door = { db: ReturningCluster; again: (() => Promise<ReturningCluster>) | undefined };
 
 export class Person {
   readonly name: string;
-  readonly db: Cluster;
+  readonly db: ReturningCluster;
   readonly again: Door["again"];
   readonly random: Random;
   readonly model = new Model();

@@ -10,9 +10,9 @@ import { Session } from "../../cli/statements/session.js";
 import { fileReader } from "../../cli/terminal/values.js";
 import { viewOf } from "../../cli/terminal/view.js";
 import type {
-  Cluster,
   FileSource,
-  Store,
+  ReturningCluster,
+  ReturningStore,
   Transaction,
   TransactionFiles,
   TransactionFolder,
@@ -32,7 +32,7 @@ export type Target = { run(step: Step): Promise<Observed>; tree(): Promise<Tree>
 type Make = (call: Call, source: (plan: SourcePlan) => FileSource) => Promise<unknown>;
 type Listing = { files: { path: string }[] };
 
-export function clusterFiles(cluster: Store, prefix: string): Target {
+export function clusterFiles(cluster: ReturningStore, prefix: string): Target {
   const alone = (call: Call, sources: Sources): Promise<unknown> => {
     const stalled = new AbortController();
     const source = (plan: SourcePlan) => sources.make(plan, () => stalled.abort());
@@ -51,7 +51,7 @@ export function clusterFiles(cluster: Store, prefix: string): Target {
 }
 
 /** `dir` is attached as the folder "site". A folder has no calls outside of a transaction. */
-export function attachedFolder(cluster: Cluster, dir: string, prefix: string): Target {
+export function attachedFolder(cluster: ReturningCluster, dir: string, prefix: string): Target {
   return {
     run: (step) => transaction(cluster, step, (t) => folderCall.bind(null, t.folder("site"), prefix)),
     tree: () => treeOf(join(dir, prefix)),
@@ -59,7 +59,7 @@ export function attachedFolder(cluster: Cluster, dir: string, prefix: string): T
 }
 
 async function filesCall(
-  files: Cluster["files"] | TransactionFiles,
+  files: ReturningCluster["files"] | TransactionFiles,
   prefix: string,
   call: Call,
   source: (plan: SourcePlan) => FileSource,
@@ -106,7 +106,7 @@ async function makeCalls(step: Step, sources: Sources, make: (call: Call) => Pro
   return Promise.all(answers);
 }
 
-async function transaction(cluster: Store, step: Step, callsOf: (t: Transaction) => Make): Promise<Observed> {
+async function transaction(cluster: ReturningStore, step: Step, callsOf: (t: Transaction) => Make): Promise<Observed> {
   const sources = new Sources();
   const stalled = new AbortController();
   // A stream fills its buffer even if its call was refused. Only a call that waits for it is a reason to cancel.
@@ -134,7 +134,7 @@ async function transaction(cluster: Store, step: Step, callsOf: (t: Transaction)
   return { answers, ending: ending === "ok" ? "committed" : ending };
 }
 
-async function storedTree({ files }: Store, prefix: string): Promise<Tree> {
+async function storedTree({ files }: ReturningStore, prefix: string): Promise<Tree> {
   const tree: Tree = {};
   for (const path of pathsOf(await files.list({ prefix })))
     tree[path.slice(prefix.length)] = summary(await (await files.read(path)).bytes());
@@ -150,7 +150,7 @@ function listed(paths: readonly string[], prefix: string): string {
 }
 
 /** Local files are created in `dir`. */
-export function prompt(cluster: Cluster, dir: string, prefix: string): Target {
+export function prompt(cluster: ReturningCluster, dir: string, prefix: string): Target {
   const output = new PassThrough();
   const printer = new Printer(viewOf({}, { json: true }, ""), output, output);
   const runner = new Runner(new Session(embedded(cluster), fileReader(undefined)), printer);

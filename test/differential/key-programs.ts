@@ -3,7 +3,7 @@
 import { deepStrictEqual } from "node:assert";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import fc, { type Arbitrary } from "fast-check";
-import type { Result, Store } from "../../runtime/client.js";
+import type { Result, ReturningStore } from "../../runtime/client.js";
 
 const KINDS = [
   "put",
@@ -49,7 +49,7 @@ const SLOW_SCHEMA = {
 };
 
 /** Call number `n` writes `100 * n`, so that every value and every sum names its calls. */
-function start(store: Store, name: string, { kind, key: id, haste }: KeyCall, value: number): Promise<Result> {
+function start(store: ReturningStore, name: string, { kind, key: id, haste }: KeyCall, value: number): Promise<Result> {
   const key = `${name}/${id}`;
   const cancel = new AbortController();
   if (haste === "cancelled") void setImmediate().then(() => cancel.abort());
@@ -103,7 +103,7 @@ function statesAfter(calls: readonly KeyCall[], results: readonly Ending[]): Sta
 }
 
 /** Throws if the keys under `name` end otherwise than the calls that committed, in the order of the calls, leave a `Map`. */
-export async function runKeyProgram(store: Store, name: string, calls: readonly KeyCall[]): Promise<void> {
+export async function runKeyProgram(store: ReturningStore, name: string, calls: readonly KeyCall[]): Promise<void> {
   const endings: Promise<Ending>[] = [];
   for (const [index, call] of calls.entries()) {
     const ending = start(store, name, call, 100 * index);

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Arbitrary } from "fast-check";
 import { LIMITS } from "../../runtime/api/limits.js";
-import type { Cluster, Store } from "../../runtime/client.js";
+import type { ReturningCluster, ReturningStore } from "../../runtime/client.js";
 import { connect, open, serve } from "../fixture.js";
 import { FileJudge, type Place } from "./file-judge.js";
 import { EVERYTHING, filePrograms, type Step, simplerSteps } from "./file-programs.js";
@@ -31,7 +31,7 @@ const PROMPT_PROGRAMS = filePrograms({
 });
 
 /** `engines` has a store in each database, and in etcd, that this computer can run. */
-export async function openParts(engines: Readonly<Record<string, Store>>): Promise<Parts> {
+export async function openParts(engines: Readonly<Record<string, ReturningStore>>): Promise<Parts> {
   const dir = mkdtempSync(join(tmpdir(), "ayes-test-"));
   const site = join(dir, "site");
   mkdirSync(site);
@@ -39,7 +39,7 @@ export async function openParts(engines: Readonly<Record<string, Store>>): Promi
   const opened = await open({ data: join(dir, "data"), replicas: 2, settings: { inquireAfterMs: 15_000 } });
   await opened.folders.attach("site", site);
   const serving = await serve(opened);
-  const connected: Cluster = await connect(serving.url);
+  const connected: ReturningCluster = await connect(serving.url);
   const joined = engines.postgresql;
   const files = (programs: Arbitrary<Step[]>, place: Place, target: (prefix: string, dir: string) => Target): Part =>
     part(
@@ -51,7 +51,7 @@ export async function openParts(engines: Readonly<Record<string, Store>>): Promi
       },
       simplerSteps,
     );
-  const keys = (store: Store): Part => part(keyPrograms, (calls, name) => runKeyProgram(store, name, calls));
+  const keys = (store: ReturningStore): Part => part(keyPrograms, (calls, name) => runKeyProgram(store, name, calls));
   return {
     parts: {
       "files/open": files(filePrograms(EVERYTHING), "cluster", (prefix) => clusterFiles(opened, prefix)),

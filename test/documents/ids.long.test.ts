@@ -4,7 +4,14 @@ import { randomUUID } from "node:crypto";
 import { join as joinPath } from "node:path";
 import { SETTINGS } from "../../actors/waits/timeouts.js";
 import { until } from "../../cli/terminal/polling.js";
-import { AyesError, type Check, type Cluster, type Result, type Store, sqlite } from "../../runtime/client.js";
+import {
+  AyesError,
+  type Check,
+  type Result,
+  type ReturningCluster,
+  type ReturningStore,
+  sqlite,
+} from "../../runtime/client.js";
 import { idAt } from "../../runtime/encoding/ids.js";
 import { endOfLease, revokeLease } from "../../runtime/engines/etcd/leases.js";
 import { RETENTION_MS } from "../../runtime/engines/idempotency.js";
@@ -26,7 +33,7 @@ const FAMILIES = ["cluster", "database", "etcd"] as const;
 const { now } = Date;
 
 type Engine = {
-  app: Store;
+  app: ReturningStore;
   family: (typeof FAMILIES)[number];
   http(request: Request): Promise<Response>;
   url?: string;
@@ -206,12 +213,12 @@ function uuidAt(time: number): string {
   return `${hex.slice(0, 8)}-${hex.slice(8)}-7${randomUUID().slice(15)}`;
 }
 
-async function writeOthers(app: Store, count: number): Promise<void> {
+async function writeOthers(app: ReturningStore, count: number): Promise<void> {
   for (let number = 0; number < count; number += 1) await app.put("other", number, { id: randomUUID() });
 }
 
 /** Commits until the cluster has dropped the outcomes of all earlier transactions. */
-async function dropOutcomes(app: Store): Promise<void> {
+async function dropOutcomes(app: ReturningStore): Promise<void> {
   const { txn } = await app.put("other", 0, { id: randomUUID() });
   await until("the cluster has dropped its outcomes", async () => {
     await writeOthers(app, RETAINED);
@@ -228,13 +235,17 @@ function setClockAhead(t: Test, ms: number): void {
 }
 
 async function inCluster(t: Test): Promise<Engine & { url: string }> {
-  const cluster: Cluster = await open({ temporary: true, replicas: 2, settings: { retainedOutcomes: RETAINED } });
+  const cluster: ReturningCluster = await open({
+    temporary: true,
+    replicas: 2,
+    settings: { retainedOutcomes: RETAINED },
+  });
   const serving = await serve(cluster);
   t.teardown(() => serving.close().then(() => cluster.close()));
   return { app: cluster, family: "cluster", http: fetch, url: serving.url };
 }
 
-function withDashboard(t: Test, app: Store, family: Engine["family"]): Engine {
+function withDashboard(t: Test, app: ReturningStore, family: Engine["family"]): Engine {
   t.teardown(() => app.close());
   return { app, family, http: app.dashboard() };
 }

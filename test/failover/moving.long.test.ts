@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/client.js";
+import type { ReturningCluster } from "../../runtime/client.js";
 import { runAyes } from "../cli/ayes.js";
 import { holds, MIB } from "../contract/files.js";
 import { Child } from "../crash/kill-loop.js";
@@ -70,7 +70,7 @@ async function roundTrip(t: Test, url: string, faults: Faults): Promise<void> {
   );
 }
 
-async function served(t: Test): Promise<{ cluster: Cluster; url: string }> {
+async function served(t: Test): Promise<{ cluster: ReturningCluster; url: string }> {
   const cluster = await open({ temporary: true, replicas: 1 });
   const serving = await serve(cluster);
   t.teardown(() => serving.close().then(cluster.close));
@@ -83,7 +83,7 @@ async function move(t: Test, from: string, to: string): Promise<void> {
   t.match(await runAyes(folder, ["import", to, "data.jsonl"]), { code: 0, err: "" });
 }
 
-async function fill(cluster: Cluster): Promise<void> {
+async function fill(cluster: ReturningCluster): Promise<void> {
   const twin = randomBytes(100_000);
   await cluster.transaction(async (t) => {
     for (let index = 0; index < 30; index += 1) {
@@ -98,7 +98,7 @@ async function fill(cluster: Cluster): Promise<void> {
   });
 }
 
-async function contentsOf(cluster: Cluster): Promise<object> {
+async function contentsOf(cluster: ReturningCluster): Promise<object> {
   const jobs: unknown[] = [];
   await cluster.queue("mails").drain(({ data }) => void jobs.push(JSON.stringify(data)));
   const unversioned = (all: readonly object[]): object[] => all.map((one) => ({ ...one, version: "" }));
@@ -109,7 +109,7 @@ async function contentsOf(cluster: Cluster): Promise<object> {
   };
 }
 
-async function violationsIn(cluster: Cluster, lines: readonly Line[]): Promise<string[]> {
+async function violationsIn(cluster: ReturningCluster, lines: readonly Line[]): Promise<string[]> {
   const query = { prefix: "written/", limit: 10_000 };
   const sizes = new Map((await cluster.scan(query)).entries.map(({ key, value }) => [String(key), Number(value)]));
   const found = lines

@@ -1,7 +1,7 @@
 /** An application over two databases. Each attempt of an order writes its name to a row in both databases, to a key and to a job. */
 
 import { poll, until } from "../../cli/terminal/polling.js";
-import type { CustomParticipant, Group } from "../../runtime/client.js";
+import type { CustomParticipant, ReturningStore } from "../../runtime/client.js";
 import { defaultDeadlines } from "../fixture.js";
 import type { Client, Database } from "./replicated.js";
 
@@ -13,7 +13,7 @@ export type Roles = {
 };
 export type Databases = { failing: Database; other: Database };
 export type Order = { name: string; hasIdempotencyKey: boolean };
-type Ayes = Group<Record<keyof Databases, CustomParticipant<Client>>>;
+type Ayes = ReturningStore<Record<keyof Databases, CustomParticipant<Client>>>;
 
 const NAMES = ["failing", "other"] as const;
 /** An order is retried until its deadline, so the deadline outlasts a failover on a busy machine. */

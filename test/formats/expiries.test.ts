@@ -3,7 +3,7 @@
 import { readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expiryIn, isExpiry } from "../../actors/data/expiry.js";
-import type { Cluster } from "../../runtime/client.js";
+import type { ReturningCluster } from "../../runtime/client.js";
 import { readBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { verifyFolder } from "../../runtime/engines/cluster/maintenance/verify.js";
@@ -30,7 +30,7 @@ const IN_FOLDER: Expiries = { ...SETTLED, "k/late": SOON, "k/late-extended": LAT
 const withoutBulk = (all: Expiries): Expiries =>
   Object.fromEntries(Object.entries(all).filter(([key]) => key.startsWith("k/")));
 
-async function expectExpiries(t: Test, cluster: Cluster, expected: Expiries): Promise<void> {
+async function expectExpiries(t: Test, cluster: ReturningCluster, expected: Expiries): Promise<void> {
   t.match(await cluster.verify(), { whole: true, differences: [] });
   t.same(withoutBulk(await exportOf(cluster.backup())), expected);
   const indexed: string[] = [];

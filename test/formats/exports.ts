@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Importer } from "../../cli/commands/import/importer.js";
 import type { FoundObject } from "../../cli/commands/import/objects.js";
-import type { Cluster, Json, Value } from "../../runtime/client.js";
+import type { Json, ReturningCluster, Value } from "../../runtime/client.js";
 import type { Test } from "../tap.js";
 
 const CENTS = { multipleOf: 0.01 };
@@ -19,7 +19,7 @@ const SHAPES: Record<string, [shape: Record<string, Json>, ...values: Value[]]> 
 
 /** `open` and `exportOf` belong to the release. */
 export async function leaveExport(
-  open: (options: { data: string; replicas: number }) => Promise<Cluster>,
+  open: (options: { data: string; replicas: number }) => Promise<ReturningCluster>,
   exportOf: (data: string) => Promise<string>,
   target: string,
 ): Promise<void> {
@@ -38,7 +38,7 @@ export async function leaveExport(
   rmSync(data, { recursive: true });
 }
 
-export async function expectExport(t: Test, cluster: Cluster, path: string): Promise<void> {
+export async function expectExport(t: Test, cluster: ReturningCluster, path: string): Promise<void> {
   const lines = readFileSync(path, "utf8").trimEnd().split("\n");
   const records = lines.map((line) => JSON.parse(line));
   async function* source(): AsyncGenerator<FoundObject> {

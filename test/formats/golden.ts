@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync, gzipSync } from "node:zlib";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { readFolders, writeFolders } from "../../runtime/engines/cluster/folders/registry.js";
 import { writeBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { defaultDeadlines } from "../fixture.js";
@@ -44,7 +44,7 @@ export async function fill(data: string, backup: string): Promise<void> {
 }
 
 /** `isWhole`: the data folder, which has what happened after the backup. */
-export async function expectAll(t: Test, cluster: Cluster, isWhole: boolean): Promise<void> {
+export async function expectAll(t: Test, cluster: ReturningCluster, isWhole: boolean): Promise<void> {
   t.match(await cluster.get("plain"), { value: { text: "ä", list: [1, null, true] }, version: "mine" });
   t.same((await cluster.get(["parts", -1.5, "b"])).value, Buffer.from("bytes"));
   t.match(await cluster.read(["gone", "passing"]), [{ value: undefined }, { value: 1 }]);

@@ -4,7 +4,7 @@ import { equal } from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { until } from "../../cli/terminal/polling.js";
-import type { open } from "../../runtime/client.js";
+import type { open } from "../fixture.js";
 import { recorded, work } from "../runtime/engines/cluster/history/recorded.js";
 
 export async function leaveRecording(openCluster: typeof open, path: string): Promise<void> {

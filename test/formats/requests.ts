@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Importer } from "../../cli/commands/import/importer.js";
 import type { FoundObject } from "../../cli/commands/import/objects.js";
-import type { Cluster } from "../../runtime/client.js";
+import type { ReturningCluster } from "../../runtime/client.js";
 import { newId } from "../../runtime/encoding/ids.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { open, serve } from "../fixture.js";
@@ -57,7 +57,7 @@ export async function leaveRequests(main: string, target: string): Promise<void>
   rmSync(home, { recursive: true });
 }
 
-async function payAll(cluster: Cluster, keys: readonly string[]): Promise<number[]> {
+async function payAll(cluster: ReturningCluster, keys: readonly string[]): Promise<number[]> {
   const serving = await serve(cluster);
   return Promise.all(keys.map((key) => pay(serving.url, key))).finally(() => serving.close());
 }

@@ -2,7 +2,7 @@
 
 import { join as joinPath } from "node:path";
 import Database from "libsql";
-import { type Store, sqlite } from "../../runtime/client.js";
+import { type ReturningStore, sqlite } from "../../runtime/client.js";
 import { join, open } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
@@ -18,7 +18,7 @@ for (const [engine, openIn] of Object.entries(OPENERS)) {
   t.test(`the trees of 0.2.0 in ${engine}`, async (t) => {
     const folder = temporaryFolder(t);
     unpack(joinPath(FORMATS, "0.2.0", `trees-${engine}.json.gz`), folder);
-    await using app = (await openIn(folder)) as Store;
+    await using app = (await openIn(folder)) as ReturningStore;
     const [orders, parts] = [app.queue("orders"), app.queue("parts")];
     const [ran, undone]: [unknown[], string[]] = [[], []];
     const runParts = () => parts.drain((job) => ran.push(job.data) && job.data, { skipDelays: true });

@@ -3,7 +3,7 @@
  * the build 6009fcd2, in a cluster and in SQLite. Do not change what the handlers store.
  */
 
-import type { Job, Store } from "../../runtime/client.js";
+import type { Job, ReturningStore } from "../../runtime/client.js";
 
 const KEPT = { keepMs: 3650 * 86_400_000 };
 const UNDO = { undo: { queue: "refunds" } };
@@ -25,7 +25,7 @@ async function part(job: Job): Promise<unknown> {
   return name.endsWith("done") ? name : job.fail("down");
 }
 
-export async function leaveTrees(app: Store): Promise<void> {
+export async function leaveTrees(app: ReturningStore): Promise<void> {
   const [orders, parts] = [app.queue("orders"), app.queue("parts")];
   for (const id of ["suspended", "cancelled", "replaced", "failed", "undone"]) await orders.send(null, { id });
   await orders.drain(order);

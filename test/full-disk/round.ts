@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { isHiddenKey } from "../../actors/data/key-order.js";
 import { Random } from "../../cli/prove/simulation/random.js";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { Log } from "../../runtime/api/log.js";
 import { writeBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
@@ -35,7 +35,7 @@ const complaints: string[] = [];
 const filler = fork(new URL("./filler.js", import.meta.url), [disk]);
 await once(filler, "message");
 
-function start(): Promise<Cluster> {
+function start(): Promise<ReturningCluster> {
   const log: Log = ({ level, says }) => {
     if (level !== "info") process.stderr.write(`${says}\n`);
     if (FORBIDDEN.test(says)) complaints.push(says);
@@ -53,7 +53,7 @@ async function whileFilling<T>(withinMs: number, work: (isFull: () => boolean) =
   return (await Promise.all([work(() => isFull), filled]))[0];
 }
 
-async function used(): Promise<Cluster> {
+async function used(): Promise<ReturningCluster> {
   const app = await start();
   const writes = random.skewed(10, 250);
   await workload.write(app, (done) => done >= writes);
@@ -65,7 +65,7 @@ async function restoreBackup(): Promise<unknown> {
 }
 
 /** Resolves with the cluster on the full disk, or with undefined if the cluster could not be created there. */
-async function meetFullDisk(): Promise<Cluster | undefined> {
+async function meetFullDisk(): Promise<ReturningCluster | undefined> {
   if (moment === "first open") return whileFilling(600, () => unlessFull(start()));
   const app = await used();
   if (moment === "restart") return whileFilling(600, () => app.close().then(start));
@@ -82,7 +82,7 @@ async function meetFullDisk(): Promise<Cluster | undefined> {
   return app;
 }
 
-async function useFullDisk(app: Cluster): Promise<void> {
+async function useFullDisk(app: ReturningCluster): Promise<void> {
   await until("all nodes are up", async () => (await app.status()).nodes.every(({ state }) => state === "up"));
   await workload.write(app, (done) => done >= 12);
   await workload.compare(app);

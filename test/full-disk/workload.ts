@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { Random } from "../../cli/prove/simulation/random.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../runtime/api/operations.js";
 import { newId } from "../../runtime/encoding/ids.js";
 import { serve } from "../fixture.js";
@@ -32,7 +32,7 @@ export class Workload {
   }
 
   /** Several clients write until `isOver`. Each write must commit, or abort with `disk-full`. */
-  async write(app: Cluster, isOver: (writes: number) => boolean): Promise<void> {
+  async write(app: ReturningCluster, isOver: (writes: number) => boolean): Promise<void> {
     let writes = 0;
     const client = async (): Promise<void> => {
       for (; !isOver(writes); writes += 1) await this.#writeOnce(app);
@@ -40,7 +40,7 @@ export class Workload {
     await Promise.all(Array.from({ length: CLIENTS }, client));
   }
 
-  async #writeOnce(app: Cluster): Promise<void> {
+  async #writeOnce(app: ReturningCluster): Promise<void> {
     const random = this.#random;
     const name = (): string => `${random.whole(0, 999)}-${this.#count++}`;
     if (random.chance(0.1)) {
@@ -66,7 +66,7 @@ export class Workload {
   }
 
   /** Deletes keys, one of them over HTTP with an idempotency key, and a file. All of that must commit. */
-  async deleteSome(app: Cluster): Promise<void> {
+  async deleteSome(app: ReturningCluster): Promise<void> {
     const [first, ...others] = this.#random.sample([...this.keys.keys()], Math.min(12, this.keys.size));
     if (first !== undefined) {
       const server = await serve(app);
@@ -90,7 +90,7 @@ export class Workload {
     }
   }
 
-  async compare(app: Cluster): Promise<void> {
+  async compare(app: ReturningCluster): Promise<void> {
     let found = 0;
     for await (const { key, value } of app.scanAll()) {
       assert.ok(this.keys.get(key as string) === value, `the key ${key} has a wrong value`);

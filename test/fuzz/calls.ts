@@ -2,7 +2,7 @@
 
 import fc, { type Arbitrary } from "fast-check";
 import { PATIENCE_MS } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { METHODS, type Method } from "../../runtime/engines/calls/table.js";
 import { dial } from "../../runtime/engines/remote/dial.js";
 import { isReply } from "../../runtime/engines/remote/wire-format.js";
@@ -52,11 +52,11 @@ export const anyBatch: Arbitrary<Batch> = fc.record({
 
 /** A server for clients that mean no good. */
 export class CallDesk {
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #serving: Serving;
   #batches = 0;
 
-  private constructor(cluster: Cluster, serving: Serving) {
+  private constructor(cluster: ReturningCluster, serving: Serving) {
     this.#cluster = cluster;
     this.#serving = serving;
   }

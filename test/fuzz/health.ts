@@ -1,9 +1,9 @@
 /** Whether a cluster that was fuzzed is none the worse: it serves, nothing is left half done, and all replicas agree. */
 
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 
 /** What is wrong, if anything is. */
-export async function standsWell(cluster: Cluster): Promise<string | undefined> {
+export async function standsWell(cluster: ReturningCluster): Promise<string | undefined> {
   await tidied(cluster);
   const { outcome } = await cluster.put("fuzz/alive", 1);
   if (outcome !== "committed") return `afterwards a write ends ${outcome}`;
@@ -15,6 +15,6 @@ export async function standsWell(cluster: Cluster): Promise<string | undefined> 
 }
 
 /** Takes back what was demanded of all who write: otherwise ever more would be refused for that. */
-export async function tidied(cluster: Cluster): Promise<void> {
+export async function tidied(cluster: ReturningCluster): Promise<void> {
   for (const { prefix } of await cluster.constraints()) await cluster.unconstrain(prefix);
 }

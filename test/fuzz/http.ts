@@ -4,7 +4,7 @@ import { Agent, request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import fc, { type Arbitrary } from "fast-check";
 import { PATIENCE_MS } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { defaultDeadlines, serve } from "../fixture.js";
 import { type Campaign, type Finding, search } from "./campaign.js";
 import { standsWell, tidied } from "./health.js";
@@ -53,7 +53,7 @@ export async function fuzzHttp(campaign: Campaign): Promise<Finding | undefined>
 }
 
 /** After all of it. */
-async function unwell(cluster: Cluster, { seed }: Campaign): Promise<Finding | undefined> {
+async function unwell(cluster: ReturningCluster, { seed }: Campaign): Promise<Finding | undefined> {
   const why = await standsWell(cluster);
   return why === undefined ? undefined : { seed, path: "", input: "all cases together", why };
 }

@@ -10,7 +10,7 @@ import { Runner } from "../../cli/statements/runner.js";
 import { Session } from "../../cli/statements/session.js";
 import { COMMANDS, type Statement } from "../../cli/statements/statement.js";
 import { Problem } from "../../cli/terminal/problem.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { defaultDeadlines } from "../fixture.js";
 import { type Campaign, demand, type Finding, search } from "./campaign.js";
 import { standsWell, tidied } from "./health.js";
@@ -96,7 +96,7 @@ function understood(line: string): Statement[] {
   }
 }
 
-async function answersTo(cluster: Cluster, statements: Statement[], json: boolean): Promise<string> {
+async function answersTo(cluster: ReturningCluster, statements: Statement[], json: boolean): Promise<string> {
   const sheet = new Sheet();
   const view = { json, quiet: false, terminal: !json, colour: false, prefix: "" };
   const refuse = () => Promise.reject(new Problem("no files here"));

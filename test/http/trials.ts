@@ -3,17 +3,17 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { poll } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/client.js";
+import type { ReturningCluster } from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
 
 export type Reply = { status: number; headers: Headers; body: ReturnType<typeof JSON.parse> };
 export type Trial = {
-  value: string | ((cluster: Cluster) => Promise<string>);
+  value: string | ((cluster: ReturningCluster) => Promise<string>);
   /** Further parameters. `undefined` removes one that the operation has in `REQUESTS`. */
   others?: Record<string, string | undefined>;
   prepare?: Usual["prepare"];
   /** The default is the status. */
-  see?(reply: Reply, cluster: Cluster): unknown;
+  see?(reply: Reply, cluster: ReturningCluster): unknown;
   gives: unknown;
   otherwise: unknown;
   /** The default that `otherwise` shows, in the words of the description. */
@@ -23,7 +23,7 @@ export type Trial = {
 export type Usual = {
   parameters?: Record<string, string>;
   body?: string;
-  prepare?(cluster: Cluster): Promise<unknown>;
+  prepare?(cluster: ReturningCluster): Promise<unknown>;
 };
 
 const MANY = Array.from({ length: 120 }, (_, index) => String(100 + index));
@@ -35,15 +35,15 @@ const WITH_ARRAYS = [
 ];
 const OLD = new Date(0).toUTCString();
 const OTHER_DIGEST = `sha-256=:${"A".repeat(43)}=:`;
-const put = (keys: unknown[]) => (cluster: Cluster) =>
+const put = (keys: unknown[]) => (cluster: ReturningCluster) =>
   cluster.transact(keys.map((key) => ({ op: "put", key: key as string, value: 1 })));
-const writeFile = (cluster: Cluster) => cluster.files.write("f", "hello");
+const writeFile = (cluster: ReturningCluster) => cluster.files.write("f", "hello");
 const etag = `"${createHash("sha256").update("hello").digest("hex")}"`;
 let serial = 0;
 const newId = async () => `id-${++serial}`;
 
 /** Leaves more keys, files, jobs, log records and traces than any default limit. */
-export async function fill(cluster: Cluster): Promise<void> {
+export async function fill(cluster: ReturningCluster): Promise<void> {
   for (const name of MANY) await cluster.put(`many/${name}`, 1);
   await cluster.transact(MANY.map((name) => ({ op: "writeFile", path: `many/${name}`, content: "" })));
   await cluster.transaction((t) => {

@@ -5,7 +5,7 @@ import { readdirSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
 import { defaultDeadlines } from "../fixture.js";
@@ -44,7 +44,7 @@ async function* slowly(pieces: number): AsyncGenerator<Uint8Array> {
   }
 }
 
-async function connected(t: { teardown(end: () => unknown): void }): Promise<Cluster> {
+async function connected(t: { teardown(end: () => unknown): void }): Promise<ReturningCluster> {
   const cluster = await defaultDeadlines.connect(`http://127.0.0.1:${port}`);
   t.teardown(() => cluster.close());
   return cluster;

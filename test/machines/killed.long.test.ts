@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
@@ -45,7 +45,7 @@ async function kill(id: string): Promise<void> {
   await running.get(id)?.kill();
 }
 
-async function ask<Answer>(url: string, question: (cluster: Cluster) => Promise<Answer>): Promise<Answer> {
+async function ask<Answer>(url: string, question: (cluster: ReturningCluster) => Promise<Answer>): Promise<Answer> {
   const cluster = await defaultDeadlines.connect(url, credentialsIn(join(folder, "certs/A")));
   return question(cluster).finally(() => cluster.close());
 }

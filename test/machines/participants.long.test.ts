@@ -2,7 +2,7 @@
 
 import { cpSync, statSync } from "node:fs";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import type { LogEntry } from "../../runtime/api/log.js";
 import { connectLink } from "../../runtime/connect-link.js";
@@ -33,14 +33,14 @@ async function stop(id: string): Promise<void> {
 }
 
 /** Asks a participant by itself. */
-async function askAt<Answer>(id: string, question: (cluster: Cluster) => Promise<Answer>): Promise<Answer> {
+async function askAt<Answer>(id: string, question: (cluster: ReturningCluster) => Promise<Answer>): Promise<Answer> {
   const link = await connectLink(running.get(id)?.url ?? "");
   return question(link).finally(() => link.close());
 }
 
 const knownTo = (id: string): Promise<Status> => askAt(id, (link) => link.status());
 
-const stateOf = async (cluster: Pick<Cluster, "status">, id: string) =>
+const stateOf = async (cluster: Pick<ReturningCluster, "status">, id: string) =>
   (await cluster.status()).nodes.find((node) => node.id === id)?.state;
 
 t.teardown(() => Promise.all([...running.keys()].map(stop)));

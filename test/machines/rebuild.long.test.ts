@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../runtime/api/log.js";
 import { changeTokens } from "../../runtime/engines/cluster/data-folder/token-file.js";
@@ -65,7 +65,7 @@ async function partitionable(t: Test, b: Machine, c: Machine) {
   return { participants: { B, C }, cut };
 }
 
-const pay = (cluster: Cluster, id: string, more = {}) =>
+const pay = (cluster: ReturningCluster, id: string, more = {}) =>
   cluster.transact([{ op: "add", key: "paid", delta: 1 }], { id, ...more });
 
 const FAULTS: Record<string, (data: string) => void> = {
@@ -258,7 +258,7 @@ t.test("after all machines went back to before a rebuild, the advice works", { s
   t.teardown(() => client.close());
   const [today, yesterday] = [temporaryFolder(t), temporaryFolder(t)];
   let advice = "";
-  const run = async (folder: string, rebuild: boolean, work: (cluster: Cluster) => Promise<unknown>) => {
+  const run = async (folder: string, rebuild: boolean, work: (cluster: ReturningCluster) => Promise<unknown>) => {
     const [b, c] = await Promise.all([machine(t, "B", `${folder}/b`), machine(t, "C", `${folder}/c`)]);
     const log = ({ says }: LogEntry) => (advice ||= /delete the keys that contain (\S+)/.exec(says)?.[1] ?? "");
     const participants = { B: b.at, C: c.at };

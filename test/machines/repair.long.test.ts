@@ -4,7 +4,7 @@ import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { isHeld, open, settled } from "../fixture.js";
@@ -25,12 +25,12 @@ function machines(t: Test, options: OpenOptions = {}, diskOfC = temporaryFolder(
     participants[id] = new URL(participant.url).host;
     return participant;
   };
-  const run = async (work: (cluster: Cluster) => Promise<unknown>): Promise<void> => {
+  const run = async (work: (cluster: ReturningCluster) => Promise<unknown>): Promise<void> => {
     const running = [await start("B"), await start("C")];
     const cluster = await open({ data: folders.A, participants, ...options });
     await work(cluster).finally(() => cluster.close().then(() => Promise.all(running.map(({ close }) => close()))));
   };
-  const withDamagedC = (work: (cluster: Cluster) => Promise<unknown>): Promise<void> => {
+  const withDamagedC = (work: (cluster: ReturningCluster) => Promise<unknown>): Promise<void> => {
     flip(fileOf(folders.C, "C"), ROW);
     return run(async (cluster) => {
       const isAdvised = async () => /ayes repair C/.test(nodeOf(await cluster.status(), "C").next ?? "");

@@ -3,7 +3,7 @@
 import { cpSync, rmSync } from "node:fs";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { runAyes } from "../cli/ayes.js";
 import { open } from "../fixture.js";
@@ -11,7 +11,7 @@ import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 
 /** The participants B and C, and the coordinator A. `meanwhile` runs between the snapshot of a machine and its restore. */
-async function restored(t: Test, machine: string, meanwhile: (cluster: Cluster) => Promise<unknown>) {
+async function restored(t: Test, machine: string, meanwhile: (cluster: ReturningCluster) => Promise<unknown>) {
   const folder = temporaryFolder(t);
   const running = new Map<string, RunningParticipant>();
   const places: Record<string, string> = { B: "127.0.0.1:0", C: "127.0.0.1:0" };
@@ -23,7 +23,7 @@ async function restored(t: Test, machine: string, meanwhile: (cluster: Cluster) 
   const startAll = () => Promise.all(["B", "C"].map(start));
   const stopAll = () => Promise.all([...running.values()].map((participant) => participant.close()));
   const opened = (more = {}) => open({ data: `${folder}/A`, participants: places, ...more });
-  const session = async (work: (cluster: Cluster) => Promise<unknown>) => {
+  const session = async (work: (cluster: ReturningCluster) => Promise<unknown>) => {
     await startAll();
     const cluster = await opened();
     await work(cluster);

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { PATIENCE_MS, poll } from "../../cli/terminal/polling.js";
-import type { Queue, Store } from "../../runtime/client.js";
+import type { Queue, ReturningStore } from "../../runtime/client.js";
 import { isSynchronous } from "../../runtime/participants/database/application-transaction.js";
 import { defaultDeadlines } from "../fixture.js";
 import { skipUnlessChosen } from "../requirements.js";
@@ -103,7 +103,7 @@ async function check(t: Test, library: Library, query: Query, disconnect?: () =>
   const sendLate = async (): Promise<unknown> => mails.send("late", { transaction: ended });
   if (!library.hidesRollback) await t.rejects(sendLate, { code: "invalid" }, "a send after the rollback");
   if (!isSynchronous(ended))
-    await checkLateCalls(t, app as unknown as Store, { begin: library.transaction, run: library.run });
+    await checkLateCalls(t, app as unknown as ReturningStore, { begin: library.transaction, run: library.run });
   const expect = startWorker(t, mails, query);
   await expect("a", "b");
   if (!disconnect) return;

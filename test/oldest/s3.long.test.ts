@@ -20,7 +20,7 @@ t.test("in MinIO", { skip: NO_LIBRARIES || NO_S3 || NO_SQLITE }, async (t) => {
   const linking = { alias: { "@aws-sdk/client-s3": sdk }, packages: "external" } as const;
   await build({ entryPoints, outfile, ...linking, external: [sdk], bundle: true, format: "esm", platform: "node" });
   const { join, s3, sqlite }: typeof library = await import(pathToFileURL(outfile).href);
-  await using app = await generous(join)({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) });
+  await using app = await generous(join)({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) }, { aborts: "return" });
   const bucket = await server.bucket();
   const uploadsWith = (options: object) =>
     app.uploads("pictures", s3(new (load(sdk).S3Client)({ ...configOf(server.endpoint), ...options }), { bucket }));

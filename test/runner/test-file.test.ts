@@ -14,14 +14,12 @@ t.test("a file whose statements hold fails all the same by what nobody handles o
     writeFileSync(file, `${HOLDS} ${more}`);
     return runFile(file);
   };
-  const [good, overlooked, warned, rejected] = await Promise.all([
+  const [good, warned, rejected] = await Promise.all([
     run("good", ""),
-    run("overlooked", "process.emitWarning('put did not happen', { code: 'AYES_OVERLOOKED' });"),
     run("warned", "process.emitWarning('too many listeners');"),
     run("rejected", "setTimeout(() => Promise.reject(new Error('nobody listens')), 10);"),
   ]);
   t.match(good, { passed: true, totals: { pass: 1, fail: 0 } });
-  t.match(overlooked, { passed: true, output: /did not happen/ });
   t.match(warned, {
     passed: false,
     totals: { fail: 1 },

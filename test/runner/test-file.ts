@@ -17,11 +17,10 @@ const GRACE_MS = 20_000;
 const ORPHANS_MS = 10_000;
 
 /**
- * As Node prints it: `(node:123) MaxListenersExceededWarning: Possible EventEmitter memory leak`. An incident is one too. An abort
- * that a test did not look at is none: on a busy machine any write may abort, and what rests on it fails by itself.
+ * As Node prints it: `(node:123) MaxListenersExceededWarning: Possible EventEmitter memory leak`. An incident is one too.
  * The warning of Node 22 that `node:sqlite` is experimental does not fail a file either.
  */
-const WARNING = /^\(node:\d+\) (?!\[AYES_OVERLOOKED\]|ExperimentalWarning: SQLite )(?:\[\w+\] )?\w+: .*$/m;
+const WARNING = /^\(node:\d+\) (?!ExperimentalWarning: SQLite )(?:\[\w+\] )?\w+: .*$/m;
 const NOT_OK = /^ *not ok \d/;
 
 export type Totals = { total: number; pass: number; fail: number; skip: number; todo: number };

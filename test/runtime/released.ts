@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:f
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { build, version } from "esbuild";
-import type * as current from "../../runtime/client.js";
+import type { Library } from "../fixture.js";
 import { skipWithout } from "../requirements.js";
 
 /** The commit of 0.11.0. */
@@ -39,7 +39,7 @@ export function releasedPackage(): Promise<string> {
 }
 
 /** Resolves with only the library of the release. It can join a database or connect to a server, but not open a cluster. */
-export async function released(): Promise<typeof current> {
+export async function released(): Promise<Library> {
   const kept = await builtOnce(`library-${LAST_RELEASE}-${version}`, async () => {
     const folder = unpack();
     await build({

@@ -1,6 +1,6 @@
 /** A server of the real command, with a second terminal that types at it, and a client that only observes it. */
 
-import type { Cluster } from "../../runtime/client.js";
+import type { ReturningCluster } from "../../runtime/client.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { ROOT } from "../documents/pages.js";
 import { connect } from "../fixture.js";
@@ -32,7 +32,7 @@ export async function served(t: Test, cwd: string, words: readonly string[], env
   const server = await startAyes(cwd, words, env);
   t.teardown(() => server.kill());
   const url = /http:\S+/.exec(server.ready)?.[0] ?? "";
-  const cluster = (await connect(url)) as Cluster;
+  const cluster = (await connect(url)) as ReturningCluster;
   t.teardown(() => cluster.close());
   const run = (words: readonly string[]) => runAyes(ROOT, words, { AYES_URL: url });
   return {
@@ -47,7 +47,7 @@ export async function served(t: Test, cwd: string, words: readonly string[], env
       return answersIn(out + err);
     },
     /** Reads a key from each replica. */
-    copies: (key: Parameters<Cluster["get"]>[0], replicas = REPLICAS) =>
+    copies: (key: Parameters<ReturningCluster["get"]>[0], replicas = REPLICAS) =>
       Promise.all(replicas.map(async (replica) => (await cluster.get(key, { replica })).value)),
   };
 }

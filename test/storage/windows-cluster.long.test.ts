@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { rights } from "../../cli/commands/doctor/folder.js";
 import { placeOf } from "../../cli/terminal/place.js";
-import type { Cluster } from "../../runtime/client.js";
+import type { ReturningCluster } from "../../runtime/client.js";
 import { lockFolder, noteUrl } from "../../runtime/engines/cluster/data-folder/lock-file.js";
 import { RollingFile } from "../../runtime/engines/cluster/data-folder/rolling-file.js";
 import { changeTokens, requiresTokens } from "../../runtime/engines/cluster/data-folder/token-file.js";
@@ -29,7 +29,7 @@ function newFolder(): string {
   return fs.mkdtempSync(join(root, "folder-"));
 }
 
-async function restartsOf(cluster: Pick<Cluster, "status">): Promise<number> {
+async function restartsOf(cluster: Pick<ReturningCluster, "status">): Promise<number> {
   return (await cluster.status()).nodes.reduce((sum, { restarts }) => sum + restarts, 0);
 }
 
@@ -82,7 +82,7 @@ t.test("a download lasts through uploads, deletions and changes of its replica",
 t.test("compaction shrinks a running and a stopped cluster", { skip }, async (t) => {
   const data = newFolder();
   const options = { data, replicas: 1, chaos: true, settings: { retainedChanges: 1 } };
-  const wasted = async (): Promise<Cluster> => {
+  const wasted = async (): Promise<ReturningCluster> => {
     const cluster = await open(options);
     t.teardown(() => cluster.close());
     for (const key of KEYS) await cluster.put(key, "x".repeat(500_000));

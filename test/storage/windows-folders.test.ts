@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { copy, endsOf } from "../../cli/statements/families/files/copy.js";
 import { Transfer } from "../../cli/statements/families/files/transfer.js";
 import { until } from "../../cli/terminal/polling.js";
-import { type Cluster, disk, type LogEntry } from "../../runtime/client.js";
+import { disk, type LogEntry, type ReturningCluster } from "../../runtime/client.js";
 import { replaceFile } from "../../storage/system.js";
 import { make } from "../cli/folders.js";
 import { open } from "../fixture.js";
@@ -27,7 +27,7 @@ function textsIn(site: string): string[] {
   return NAMES.map((name) => fs.readFileSync(join(site, name), "utf8"));
 }
 
-function release(cluster: Cluster, text: string, options: { maxAttempts?: number } = {}): Promise<object> {
+function release(cluster: ReturningCluster, text: string, options: { maxAttempts?: number } = {}): Promise<object> {
   return cluster.transaction(async (t) => {
     for (const name of NAMES) await t.folder("site").write(name, text);
     t.put("release", text);

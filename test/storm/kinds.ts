@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { EventEmitter, once, setMaxListeners } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
-import { disk, type Store } from "../../runtime/client.js";
+import { disk, type ReturningStore } from "../../runtime/client.js";
 import { connect, GENEROUS } from "../fixture.js";
 import type { Work } from "./heaps.js";
 
@@ -112,7 +112,7 @@ export const IN_APPLICATION = {
   },
 
   metrics: (app) => () => app.metrics(),
-} satisfies Record<string, (app: Store, folder: string) => Work>;
+} satisfies Record<string, (app: ReturningStore, folder: string) => Work>;
 
 const agent = new Agent({ keepAlive: true });
 const DEADLINE = `deadlineMs=${GENEROUS.deadlineMs}`;

@@ -2,7 +2,7 @@
 
 import pg from "pg";
 import { until } from "../../cli/terminal/polling.js";
-import { postgres, type Store, sqlite } from "../../runtime/client.js";
+import { postgres, type ReturningStore, sqlite } from "../../runtime/client.js";
 import { connect, join, open, serve } from "../fixture.js";
 import { sample } from "../sample.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
@@ -15,7 +15,7 @@ import { leaksOf, runOnce, type Work } from "./heaps.js";
 import { AT_SERVER, IN_APPLICATION } from "./kinds.js";
 import { periodicWork } from "./timers.js";
 
-type Engine = { skip: string | false; start(t: Test): Promise<Store> };
+type Engine = { skip: string | false; start(t: Test): Promise<ReturningStore> };
 
 // Jobs fail on purpose.
 process.removeAllListeners("warning");
@@ -57,7 +57,7 @@ const ENGINES: Record<string, Engine> = {
 
 /** Each concurrent repetition has a client of its own, whose watch and worker must also resume. */
 function reconnecting(t: Test, port: number): Work {
-  const free: { proxy: FaultProxy; client: Store }[] = [];
+  const free: { proxy: FaultProxy; client: ReturningStore }[] = [];
   const add = async (): Promise<(typeof free)[number]> => {
     const proxy = closing(t, await FaultProxy.to(port));
     const client = closing(t, await connect(proxy.url));
@@ -74,7 +74,7 @@ function reconnecting(t: Test, port: number): Work {
 }
 
 /** Uses every feature once, so that its background work runs. */
-async function kindsIn(app: Store, folder: string): Promise<Work[]> {
+async function kindsIn(app: ReturningStore, folder: string): Promise<Work[]> {
   const kinds = Object.values(IN_APPLICATION).map((kind) => kind(app, folder));
   for (const work of kinds) await runOnce(work);
   return kinds;

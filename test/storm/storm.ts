@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
-import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { defaultDeadlines } from "../fixture.js";
 import { type Holdings, holdings } from "./holdings.js";
 
@@ -58,12 +58,12 @@ export async function storm({ hosts, restarts, folder, progress }: StormOptions)
 
 /** Writes all the time, whatever becomes of it. */
 class Load {
-  cluster: Cluster;
+  cluster: ReturningCluster;
   #committed = 0;
   #over = false;
   readonly #writers: Promise<void>[];
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ReturningCluster) {
     this.cluster = cluster;
     this.#writers = Array.from({ length: WRITERS }, (_, writer) => this.#write(writer));
   }

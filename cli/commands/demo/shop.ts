@@ -1,7 +1,7 @@
 /** The shop of the demonstration: orders in PGlite, the stock as a key, invoices as files, and one commit for all. */
 
 import { join } from "node:path";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { CustomParticipant } from "../../../runtime/api/participants.js";
 import { open, pglite } from "../../../runtime/client.js";
 import type { Vote } from "../../../runtime/participants/vote.js";
@@ -19,9 +19,9 @@ export type Seen = { orders: string[]; stock: number; invoices: string[] };
 
 export class Shop {
   readonly #db: Pglite;
-  readonly cluster: Cluster<Stores>;
+  readonly cluster: ReturningCluster<Stores>;
 
-  private constructor(db: Pglite, cluster: Cluster<Stores>) {
+  private constructor(db: Pglite, cluster: ReturningCluster<Stores>) {
     this.#db = db;
     this.cluster = cluster;
   }
@@ -30,7 +30,7 @@ export class Shop {
   static async open(folder: string, moment?: Moment): Promise<Shop> {
     const db = await openPglite(join(folder, "pglite"), folder);
     const orders = moment ? dying(pglite(db), moment) : pglite(db);
-    const cluster = await open({ data: join(folder, "cluster"), trace: true, stores: { orders } });
+    const cluster = await open({ data: join(folder, "cluster"), trace: true, stores: { orders }, aborts: "return" });
     await db.exec("create table if not exists orders (id int primary key, item text, count int)");
     return new Shop(db, cluster);
   }

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, explain, isTransient, sentences } from "../../../runtime/api/errors.js";
 import type { FileSource, WriteFileOptions } from "../../../runtime/api/files.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
@@ -23,7 +23,7 @@ import type { FoundObject } from "./objects.js";
 export type Imported = { lines: number; keys: number; files: number; constraints: number; expired: number };
 
 /** Where lines go: a cluster, or etcd or a database, which have no constraints. */
-export type Target = Pick<Cluster, "transact" | "files"> & Partial<Pick<Cluster, "constrain">>;
+export type Target = Pick<ReturningCluster, "transact" | "files"> & Partial<Pick<ReturningCluster, "constrain">>;
 
 /** What one transaction takes. Of a cluster's, the characters are about what is held in memory twice. */
 const OF_CLUSTER = { operations: LIMITS.lightOperations, characters: 4 * 1024 * 1024 };

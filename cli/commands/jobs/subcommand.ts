@@ -1,7 +1,7 @@
 /** What a subcommand of `ayes jobs` declares, and the options that several of them read. */
 
 import { InvalidArgumentError } from "commander";
-import type { Store } from "../../../runtime/api/store.js";
+import type { ReturningStore } from "../../../runtime/api/store.js";
 import { durationOf } from "../../statements/parsing/arguments.js";
 import type { Token } from "../../statements/parsing/tokens.js";
 import type { Reply } from "../../statements/reply.js";
@@ -9,7 +9,7 @@ import type { Command } from "../../terminal/command.js";
 import type { RemoteFlags } from "../../terminal/options.js";
 import type { View } from "../../terminal/view.js";
 
-export type Queues = Pick<Store, "queue">;
+export type Queues = Pick<ReturningStore, "queue">;
 
 export type JobFlags = RemoteFlags & {
   state?: string;

@@ -1,6 +1,6 @@
 /** `ayes verify`: looks at a folder or at a running cluster, and says what is wrong and what to do. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeVerdict, Task, Verification } from "../../../runtime/api/cluster/repair.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
@@ -61,7 +61,7 @@ async function inFolder(folder: string): Promise<Verification> {
   return verifyFolder(folder, task).finally(hide);
 }
 
-async function inCluster(cluster: Cluster): Promise<Verification> {
+async function inCluster(cluster: ReturningCluster): Promise<Verification> {
   const hide = showTask(async () => (await cluster.status()).tasks?.find(({ what }) => what === "verify"), "rows");
   return cluster.verify().finally(hide);
 }

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { childEnvironment, childFlags } from "../../../runtime/support/child-programs.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { removeSync } from "../../../storage/system.js";
@@ -16,7 +16,7 @@ import type { WorkerTask } from "./worker.js";
 export type Fleet = { run(load: Load, board: Board): Promise<Tally>; close(): Promise<void> };
 
 /** `history`: the file for a history of all that the clients do. */
-export function localFleet(cluster: Cluster, history: string | undefined): Fleet {
+export function localFleet(cluster: ReturningCluster, history: string | undefined): Fleet {
   const place = { origin: process.hrtime.bigint(), first: 0, step: 1 };
   const tapes = history === undefined ? undefined : new Tapes({ ...place, file: history });
   return {

@@ -2,7 +2,7 @@
 
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import type { Operation, Result, TransactOptions, Value } from "../../../runtime/api/operations.js";
 import type { FunctionEnd } from "../../../runtime/api/transactions.js";
@@ -66,7 +66,12 @@ const AFTER_ERROR_MS = 20;
 export const KEY_PREFIX = "bench/";
 
 /** Runs all clients until the time is over or the board says stop. Each writes down on a tape of its own what it does. */
-export async function drive(cluster: Cluster, load: Load, board: Board, newTape = () => BLANK): Promise<Tally> {
+export async function drive(
+  cluster: ReturningCluster,
+  load: Load,
+  board: Board,
+  newTape = () => BLANK,
+): Promise<Tally> {
   const tally = newTally();
   const start = performance.now();
   const client = new Client(cluster, load, board, tally, start + load.forMs);
@@ -92,7 +97,7 @@ function stepsOf(puts: readonly Put[], read: readonly (Value | undefined)[]): Mi
 }
 
 class Client {
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #load: Load;
   readonly #board: Board;
   readonly #tally: Tally;
@@ -100,7 +105,7 @@ class Client {
   readonly #value: string;
   readonly #options: Pick<TransactOptions, "protocol">;
 
-  constructor(cluster: Cluster, load: Load, board: Board, tally: Tally, endAt: number) {
+  constructor(cluster: ReturningCluster, load: Load, board: Board, tally: Tally, endAt: number) {
     this.#cluster = cluster;
     this.#load = load;
     this.#board = board;
@@ -192,7 +197,7 @@ class Client {
 const PRELOAD_BATCH = 200;
 
 /** Writes every key once, many to a transaction. */
-export async function preload(cluster: Cluster, load: Load, board: Board): Promise<void> {
+export async function preload(cluster: ReturningCluster, load: Load, board: Board): Promise<void> {
   const value = sampleValue(load);
   let next = 0;
   const writer = async () => {

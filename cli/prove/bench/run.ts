@@ -1,7 +1,7 @@
 /** Runs a benchmark: opens or joins a cluster, loads it, measures it, and leaves no cluster of its own behind. */
 
 import { writeFileSync } from "node:fs";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { connect, open } from "../../terminal/engine.js";
 import { orProblem } from "../../terminal/problem.js";
@@ -55,7 +55,7 @@ function prefixFor({ history }: BenchOptions): string {
 }
 
 async function measure(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   fleet: Fleet,
   options: BenchOptions,
   board: Board,

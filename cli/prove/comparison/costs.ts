@@ -2,7 +2,7 @@
 
 import { createHistogram } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Status } from "../../../runtime/api/cluster/status.js";
 import { type Formula, formulaOf, type Rounds } from "../../diagram/account.js";
 import { diagramOf } from "../../diagram/diagram.js";
@@ -26,7 +26,7 @@ export function theoryOf(protocol: Protocol, n: number): Costs & Formula {
 const REPORT_MS = 200;
 
 /** A transaction's reply comes before its last messages. */
-function settledStatus(cluster: Cluster): Promise<Status> {
+function settledStatus(cluster: ReturningCluster): Promise<Status> {
   return poll(
     () => cluster.status(),
     ({ nodes, inDoubt }) => inDoubt.length === 0 && nodes.every(({ details }) => details?.locks === 0),
@@ -34,7 +34,7 @@ function settledStatus(cluster: Cluster): Promise<Status> {
 }
 
 /** Counts messages, forced writes and rounds of one transaction. One that names the protocol gets all of it. */
-export async function measureCosts(cluster: Cluster, protocol: Protocol): Promise<Costs> {
+export async function measureCosts(cluster: ReturningCluster, protocol: Protocol): Promise<Costs> {
   await cluster.put("first", 0);
   const before = await settledStatus(cluster);
   const { txn } = await cluster.put("counted", 1, { protocol });
@@ -49,7 +49,7 @@ export async function measureCosts(cluster: Cluster, protocol: Protocol): Promis
 
 /** Times transactions of one client, one after the other. */
 export async function measureLatency(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   protocol: Protocol,
   transactions: number,
   task: { done: number },

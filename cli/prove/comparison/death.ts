@@ -1,7 +1,7 @@
 /** Kills the coordinator at the worst moment, when all have voted and none knows the outcome, and reports what follows. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { InDoubtStatus } from "../../../runtime/api/operations.js";
 import type { Protocol } from "./costs.js";
 
@@ -25,7 +25,7 @@ const KEY = "window";
 const PATIENCE_MS = 2000;
 const LOOK_EVERY_MS = 5;
 
-export async function coordinatorDies(cluster: Cluster, protocol: Protocol): Promise<Death> {
+export async function coordinatorDies(cluster: ReturningCluster, protocol: Protocol): Promise<Death> {
   const at = protocol === "2pc" ? "partial-decision" : "partial-precommit";
   await cluster.crash(COORDINATOR, { at, targets: [], restart: false });
   const told = cluster.put(KEY, 1, { id: ID, deadlineMs: PATIENCE_MS });
@@ -46,7 +46,7 @@ export async function coordinatorDies(cluster: Cluster, protocol: Protocol): Pro
   };
 }
 
-async function untilDown(cluster: Cluster): Promise<void> {
+async function untilDown(cluster: ReturningCluster): Promise<void> {
   for (;;) {
     const { nodes } = await cluster.status();
     if (nodes.some(({ id, state }) => id === COORDINATOR && state !== "up")) return;
@@ -55,7 +55,7 @@ async function untilDown(cluster: Cluster): Promise<void> {
 }
 
 /** Resolves with undefined once the transaction is decided, or with its doubt after a second. */
-async function untilDecided(cluster: Cluster, since: number): Promise<InDoubtStatus | undefined> {
+async function untilDecided(cluster: ReturningCluster, since: number): Promise<InDoubtStatus | undefined> {
   for (;;) {
     const { inDoubt } = await cluster.status();
     const doubt = inDoubt.find(({ txn }) => txn === ID);
@@ -64,7 +64,7 @@ async function untilDecided(cluster: Cluster, since: number): Promise<InDoubtSta
   }
 }
 
-async function settled(cluster: Cluster) {
+async function settled(cluster: ReturningCluster) {
   for (let tries = 0; tries < 400; tries += 1) {
     const { inDoubt } = await cluster.status();
     if (!inDoubt.some(({ txn }) => txn === ID)) break;

@@ -1,7 +1,7 @@
 /** Runs transactions and records the outcome of each. Without an answer it asks until the outcome is known. */
 
 import type { ProtocolName } from "../../../actors/transaction.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, type Why } from "../../../runtime/api/errors.js";
 import type { Check, Operation, Result } from "../../../runtime/api/operations.js";
 import type { TransactionFunction } from "../../../runtime/api/transactions.js";
@@ -41,13 +41,13 @@ export class Clerk {
   /** Every transaction with writes that certainly ended, and how. Without writes it leaves nothing to be found. */
   readonly told = new Map<string, End>();
   readonly broken: string[] = [];
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #tally: Tally;
   /** Draws the protocol of a transaction. */
   readonly #protocol: () => ProtocolName;
   readonly #open = new Map<string, Open>();
 
-  constructor(cluster: Cluster, tally: Tally, protocol: () => ProtocolName) {
+  constructor(cluster: ReturningCluster, tally: Tally, protocol: () => ProtocolName) {
     this.#cluster = cluster;
     this.#tally = tally;
     this.#protocol = protocol;

@@ -1,6 +1,6 @@
 /** Waits until a cluster is healthy, or until it has nothing under way. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
@@ -15,13 +15,13 @@ const CANARY = "canary";
  * Waits until the cluster is healthy. Undefined then; otherwise what was still wrong after `withinMs`.
  * Nodes that only an operator may restart are restarted: all others must come back by themselves.
  */
-export async function healthy(cluster: Cluster, withinMs: number): Promise<string | undefined> {
+export async function healthy(cluster: ReturningCluster, withinMs: number): Promise<string | undefined> {
   const check = () => illness(cluster).catch((error: unknown) => asAyesError(error).message);
   const wrong = await poll(check, (found) => found === undefined, withinMs);
   return wrong && `not healthy after ${withinMs / 1000} s: ${wrong}`;
 }
 
-async function illness(cluster: Cluster): Promise<string | undefined> {
+async function illness(cluster: ReturningCluster): Promise<string | undefined> {
   const { nodes, inDoubt } = await cluster.status();
   await Promise.all(nodes.map((node) => revive(cluster, node)));
   const away = nodes.find(({ state }) => state !== "up");
@@ -35,7 +35,7 @@ async function illness(cluster: Cluster): Promise<string | undefined> {
 }
 
 /** A store that is refused stays so: that shows in the node's reason until the time is over. */
-async function revive(cluster: Cluster, { id, state }: NodeStatus): Promise<void> {
+async function revive(cluster: ReturningCluster, { id, state }: NodeStatus): Promise<void> {
   if (state !== "held" && state !== "gave-up") return;
   await cluster.restart(id).catch((error: unknown) => {
     const { code } = asAyesError(error);
@@ -44,13 +44,13 @@ async function revive(cluster: Cluster, { id, state }: NodeStatus): Promise<void
 }
 
 /** Undefined once every node serves and no transaction or lock is left; otherwise what is. */
-export async function settle(cluster: Cluster, withinMs = PATIENCE_MS): Promise<string | undefined> {
+export async function settle(cluster: ReturningCluster, withinMs = PATIENCE_MS): Promise<string | undefined> {
   const check = () => leftovers(cluster).catch((error: unknown) => asAyesError(error).message);
   const left = await poll(check, (found) => found === undefined, withinMs);
   return left && `not settled within ${withinMs} ms: ${left}`;
 }
 
-async function leftovers(cluster: Cluster): Promise<string | undefined> {
+async function leftovers(cluster: ReturningCluster): Promise<string | undefined> {
   const { nodes, inDoubt } = await cluster.status();
   const locks = await cluster.locks();
   const away = nodes

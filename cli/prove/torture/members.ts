@@ -2,7 +2,7 @@
 
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { until } from "../../terminal/polling.js";
 import { healthy } from "./health.js";
@@ -14,7 +14,7 @@ export const CHANGES = ["visit", "leave", "replace"] as const;
 /** A guest comes and goes, a replica goes and comes back, or one gets a new store. */
 export type MemberChange = (typeof CHANGES)[number];
 
-export type Membership = { cluster: Cluster; data: string; replicas: readonly string[] };
+export type Membership = { cluster: ReturningCluster; data: string; replicas: readonly string[] };
 
 const HEALTHY_MS = 30_000;
 const RESTORED_MS = 90_000;
@@ -31,7 +31,7 @@ export async function changeMembers(world: Membership, change: MemberChange, nod
   return done;
 }
 
-async function begin({ nodes }: Cluster, change: MemberChange, node: string): Promise<void> {
+async function begin({ nodes }: ReturningCluster, change: MemberChange, node: string): Promise<void> {
   if (change === "visit") await nodes.add(GUEST);
   else if (change === "leave") await nodes.remove(node);
   else await nodes.replace(node);

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import type { ProtocolName } from "../../../actors/transaction.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { poll } from "../../../runtime/async/polling.js";
 import { PATIENCE_MS, until } from "../../terminal/polling.js";
 import { checkHistory } from "../history/check.js";
@@ -30,7 +30,7 @@ export type Arena = {
   data: string;
   world: World;
   /** A connection for the traffic alone. */
-  clients: Cluster;
+  clients: ReturningCluster;
   witness: Witness;
   replicas: readonly string[];
   deck: FaultDeck;

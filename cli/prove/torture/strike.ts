@@ -1,6 +1,6 @@
 /** Injects a fault into a cluster, and ends it. The cluster recovers by itself. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { poll } from "../../../runtime/async/polling.js";
 import type { SmallDisk } from "./disk.js";
 import { type Fault, GATEWAY } from "./faults.js";
@@ -11,7 +11,7 @@ import type { Server } from "./server.js";
 
 export type World = {
   server: Server;
-  cluster: Cluster;
+  cluster: ReturningCluster;
   /** The folder of the cluster, and its members without changes. */
   data: string;
   replicas: readonly string[];

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ProtocolName } from "../../../actors/transaction.js";
 import type { Operation } from "../../../runtime/api/operations.js";
-import { type Cluster, connect } from "../../../runtime/client.js";
+import { connect, type ReturningCluster } from "../../../runtime/client.js";
 import { Random } from "../simulation/random.js";
 import { names } from "../simulation/workload.js";
 import type { Board } from "./board.js";
@@ -117,7 +117,11 @@ async function setUp(root: string, options: TortureOptions, closing: Closing): P
 
 /** The health check, the clients and the witness have a connection each. */
 async function connectAll(url: string, board: Board, closing: Closing) {
-  const [cluster, clients, own] = await Promise.all([connect(url), connect(url), connect(url)]);
+  const [cluster, clients, own] = await Promise.all([
+    connect(url, { aborts: "return" }),
+    connect(url, { aborts: "return" }),
+    connect(url, { aborts: "return" }),
+  ]);
   const witness = new Witness(own);
   const watch = setInterval(() => void look(cluster, board), LOOK_EVERY_MS);
   closing.push(() => {
@@ -162,7 +166,7 @@ async function reopen({ world, board }: Arena, round: number): Promise<void> {
 }
 
 /** Counts the transactions in doubt for the screen. */
-async function look(cluster: Cluster, board: Board): Promise<void> {
+async function look(cluster: ReturningCluster, board: Board): Promise<void> {
   const status = await cluster.status().catch(() => undefined);
   if (status) board.inDoubt = status.inDoubt.length;
 }
@@ -188,7 +192,7 @@ const LISTED = 10_000;
 const AT_ONCE = 500;
 
 /** Deletes every key that starts with `prefix`. Throws if that does not succeed on a healthy cluster. */
-export async function sweep(cluster: Cluster, prefix: string): Promise<void> {
+export async function sweep(cluster: ReturningCluster, prefix: string): Promise<void> {
   for (;;) {
     const keys = await cluster.keys(prefix, LISTED);
     if (keys.length === 0) return;
@@ -200,7 +204,7 @@ export async function sweep(cluster: Cluster, prefix: string): Promise<void> {
 }
 
 /** Runs a transaction that nothing stands against. */
-export async function commit(cluster: Cluster, operations: readonly Operation[]): Promise<void> {
+export async function commit(cluster: ReturningCluster, operations: readonly Operation[]): Promise<void> {
   const result = await cluster.transact(operations, { deadlineMs: 10_000 });
   if (result.outcome !== "committed")
     throw new Error(`a transaction ended as ${result.outcome}: ${JSON.stringify(result)}`);

@@ -1,7 +1,7 @@
 /** Watches all changes over a connection of its own, and compares them with the answers to clients and with the stores. */
 
 import { isOwnKey } from "../../../actors/data/key-order.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import type { Watch, WatchEvent } from "../../../runtime/api/watches.js";
 import { poll } from "../../../runtime/async/polling.js";
@@ -79,11 +79,11 @@ export class Testimony {
 
 export class Witness {
   readonly testimony = new Testimony();
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #watch: Watch;
 
   /** The connection is its own from now on. */
-  constructor(cluster: Cluster) {
+  constructor(cluster: ReturningCluster) {
     this.#cluster = cluster;
     this.#watch = cluster.watch({ since: "begin" });
     void this.#listen();

@@ -1,6 +1,6 @@
 /** `doubt`: transactions in doubt, what each log proves about them, and what a person forces. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Doubt, ForcedOutcome, Order } from "../../../runtime/api/in-doubt.js";
 import { EXIT } from "../../terminal/exit.js";
 import { Problem } from "../../terminal/problem.js";
@@ -83,7 +83,7 @@ function parseDoubt(input: Arguments): DoubtStatement {
   return { kind: "doubt", asked: "resolve", txn, order, reason: textOf(reason, "the reason"), ...(nodes && { nodes }) };
 }
 
-async function answer({ doubt }: Cluster, statement: DoubtStatement): Promise<Reply> {
+async function answer({ doubt }: ReturningCluster, statement: DoubtStatement): Promise<Reply> {
   if (statement.asked === "list") {
     const { olderThanMs } = statement;
     const doubts = await doubt.list();

@@ -1,6 +1,6 @@
 /** The `status` of a database or of etcd, which have no nodes. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, causeOf, isTransient, sentences } from "../../../runtime/api/errors.js";
 import type { Doubt } from "../../../runtime/api/in-doubt.js";
 import { DEFAULT_DEADLINE_MS } from "../../../runtime/api/limits.js";
@@ -26,7 +26,7 @@ export type EngineReport = EngineStatus & {
 };
 
 /** Rejects for a mistake, such as a wrong URL. An engine that is unavailable is a result. */
-export async function reportOn(url: string, cluster: () => Promise<Cluster>): Promise<EngineReport> {
+export async function reportOn(url: string, cluster: () => Promise<ReturningCluster>): Promise<EngineReport> {
   // Opening has several steps, and each would wait for a silent server until its own deadline.
   if (await isSilent(url, DEFAULT_DEADLINE_MS)) {
     const reason = `the database did not respond within ${DEFAULT_DEADLINE_MS} ms`;

@@ -1,6 +1,6 @@
 /** `crash`, `restart`, `pause`, `resume`, `cut`, `mend` and `delay`: faults of nodes and links, and their end. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
 import { summaryOf } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
@@ -144,7 +144,7 @@ export const FAULTS = {
 } satisfies Family<FaultStatement>;
 
 /** PA5. The first transactions that wait for a coordinator whose log lacks them. Its replay cannot know about those. */
-async function undecidedAt(cluster: Cluster, node: string): Promise<string[]> {
+async function undecidedAt(cluster: ReturningCluster, node: string): Promise<string[]> {
   const lacking = (await cluster.doubt.list()).filter(({ protocol, waitingFor, logs }) => {
     const isMissing = logs.some((log) => log.node === node && log.proves.includes("has not decided"));
     return protocol === "2pc" && isMissing && waitingFor.includes(node);
@@ -155,7 +155,7 @@ async function undecidedAt(cluster: Cluster, node: string): Promise<string[]> {
 }
 
 /** A point that the cluster's protocol does not reach is armed all the same, because a transaction may name its protocol. */
-async function plannedText(cluster: Cluster, node: string, at: Point, back: string): Promise<string> {
+async function plannedText(cluster: ReturningCluster, node: string, at: Point, back: string): Promise<string> {
   if (at === VOTE_NO) return `${node} will vote no once${back}`;
   const { nodes, protocol } = await cluster.status();
   const role = nodes.find(({ id }) => id === node)?.role;
@@ -191,7 +191,7 @@ function targetsIn(input: Arguments): string[] {
   return targets.flatMap((target) => target.split(",")).filter((target) => target !== "");
 }
 
-async function changeLink(cluster: Cluster, { between, state }: LinkStatement): Promise<Reply> {
+async function changeLink(cluster: ReturningCluster, { between, state }: LinkStatement): Promise<Reply> {
   const named = `the link between ${between[0]} and ${between[1]}`;
   const mend = `To undo, run: mend ${between.join(" ")}`;
   if (typeof state === "object") {

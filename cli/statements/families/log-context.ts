@@ -5,7 +5,7 @@
 
 import { isLast, isPassing, type LogRecord, wayOf } from "../../../actors/record.js";
 import type { Operation, Value } from "../../../actors/transaction.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import { positionText } from "../../../runtime/encoding/positions.js";
@@ -29,7 +29,12 @@ const LOOKED_UP_MOST = 200;
 /** The changes end before the oldest in-doubt transaction, so a request for later ones would wait. */
 const CHANGES_DEADLINE_MS = 200;
 
-export async function contextOf(cluster: Cluster, node: string, log: LogRecord[], limit: number): Promise<LogContext> {
+export async function contextOf(
+  cluster: ReturningCluster,
+  node: string,
+  log: LogRecord[],
+  limit: number,
+): Promise<LogContext> {
   const { nodes, cluster: id } = await cluster.status().catch(() => ({ nodes: [], cluster: "" }));
   const traces = await cluster.tracing.traces({ limit: LIMITS.traces }).catch(() => []);
   const { role, state = "up" } = nodes.find((one) => one.id === node) ?? {};
@@ -58,7 +63,12 @@ function isWithoutCoordinator(record: LogRecord, recorded: ReadonlyMap<string, L
   return wayOf(record) !== "led" && wayOf(record) !== "register" && !recorded.has(record.txn);
 }
 
-async function replacedAt(cluster: Cluster, node: string, txn: string, log: LogRecord[]): Promise<LogRecord[]> {
+async function replacedAt(
+  cluster: ReturningCluster,
+  node: string,
+  txn: string,
+  log: LogRecord[],
+): Promise<LogRecord[]> {
   const { steps } = await cluster.tracing.trace(txn).catch(() => ({ steps: [] }));
   const held = log.filter((record) => "txn" in record && record.txn === txn).map(({ kind }) => kind);
   const written = steps.flatMap((step) => (step.node === node ? step.records.map(({ record }) => record) : []));
@@ -68,7 +78,7 @@ async function replacedAt(cluster: Cluster, node: string, txn: string, log: LogR
 type Written = { key: Key; value: Value | undefined };
 
 /** A change has the result of an addition, and neither files nor jobs. */
-async function changesOf(cluster: Cluster, txn: string, since: string): Promise<Written[]> {
+async function changesOf(cluster: ReturningCluster, txn: string, since: string): Promise<Written[]> {
   const page = await cluster.changes({ since, limit: 1, deadlineMs: CHANGES_DEADLINE_MS }).catch(() => undefined);
   const changes = page?.events.find((event) => event.txn === txn)?.changes ?? [];
   return changes.map(({ key, value }) => ({ key, value: value === undefined ? value : encodeValue(value) }));

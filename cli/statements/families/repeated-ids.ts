@@ -1,6 +1,6 @@
 /** Recognizes a transaction whose id has run before. The nodes answer it with the first outcome, which looks like a new one. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import { within } from "../../../runtime/async/deadline.js";
 import type { Ending } from "./transaction.js";
@@ -14,7 +14,7 @@ const LOOK_UP_MS = 1000;
 const SAYS_SO: readonly string[] = ["id-reused", "repeated"];
 
 /** Call this before the transaction is sent, and the returned function with its result. */
-export async function watchForRepeat(cluster: Cluster, id: string): Promise<RepeatCheck> {
+export async function watchForRepeat(cluster: ReturningCluster, id: string): Promise<RepeatCheck> {
   const earlier = await within(LOOK_UP_MS, earlierOutcome(cluster, id)).catch(() => undefined);
   return async (result) => {
     if (result.outcome !== earlier || ("why" in result && SAYS_SO.includes(result.why.code))) return undefined;
@@ -24,7 +24,7 @@ export async function watchForRepeat(cluster: Cluster, id: string): Promise<Repe
 }
 
 /** Prefers the trace, because `outcome` sends a message that would then appear in the trace of this transaction. */
-async function earlierOutcome(cluster: Cluster, id: string): Promise<string | undefined> {
+async function earlierOutcome(cluster: ReturningCluster, id: string): Promise<string | undefined> {
   try {
     const records = (await cluster.tracing.trace(id)).steps.flatMap((step) => step.records.map(({ record }) => record));
     return records.flatMap((record) => ("outcome" in record && record.kind !== "forced" ? record.outcome : [])).at(-1);

@@ -1,7 +1,7 @@
 /** `begin`, `commit`, `rollback`, `tx`, `race` and `outcome`: transactions of several operations, and their outcome. */
 
 import type { ProtocolName } from "../../../actors/transaction.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, causeOf, explain, nextAfter, sentences, type Why } from "../../../runtime/api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
@@ -272,7 +272,7 @@ function isOpen({ outcome }: Ending | OutcomeAnswer): boolean {
   return outcome === "unknown" || outcome === "undecided";
 }
 
-async function preparedAt(cluster: Cluster, txn: string): Promise<string[]> {
+async function preparedAt(cluster: ReturningCluster, txn: string): Promise<string[]> {
   const { phases = {} } = (await cluster.status()).inDoubt.find((doubt) => doubt.txn === txn) ?? {};
   return Object.keys(phases).filter((node) => phases[node] === "prepared" || phases[node] === "precommitted");
 }

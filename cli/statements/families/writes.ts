@@ -1,6 +1,6 @@
 /** `put`, `del`, `add` and `check`: writes and checks of keys. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
@@ -138,7 +138,12 @@ function checkStep(input: Arguments): KeyStep {
 }
 
 /** Deletes all keys with a prefix, in several transactions if there are many. Asks first, unless `sure`. */
-export async function deletePrefix(cluster: Cluster, prefix: Key, sure: boolean, confirm: Confirm): Promise<Reply> {
+export async function deletePrefix(
+  cluster: ReturningCluster,
+  prefix: Key,
+  sure: boolean,
+  confirm: Confirm,
+): Promise<Reply> {
   if (!sure && !(await isConfirmed(cluster, prefix, confirm))) {
     return { kind: "note", text: "nothing was deleted", facts: { deleted: 0 } };
   }
@@ -158,7 +163,7 @@ export async function deletePrefix(cluster: Cluster, prefix: Key, sure: boolean,
   return { kind: "done", text: `deleted ${plural(deleted, "key")}`, facts: { deleted } };
 }
 
-async function deletePage(cluster: Cluster, query: ScanQuery) {
+async function deletePage(cluster: ReturningCluster, query: ScanQuery) {
   let next: ScanQuery | undefined;
   const result = await cluster.transaction(async (t) => {
     const page = await t.scan(query);
@@ -169,7 +174,7 @@ async function deletePage(cluster: Cluster, query: ScanQuery) {
   return { result, next };
 }
 
-async function isConfirmed(cluster: Cluster, prefix: Key, confirm: Confirm): Promise<boolean> {
+async function isConfirmed(cluster: ReturningCluster, prefix: Key, confirm: Confirm): Promise<boolean> {
   // Only a query waits for every undecided write, as the deletion itself does.
   let query: ScanQuery | undefined = { prefix, limit: LIMITS.lightOperations + 1 };
   let found = 0;

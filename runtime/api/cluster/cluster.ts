@@ -1,6 +1,7 @@
 /** The API of a cluster, the same whether it is embedded or reached over a connection. */
 
 import type { Rule, Validator } from "../../../actors/data/validator.js";
+import type { Aborts, CallResult, WriteResult } from "../aborts.js";
 import type { Collection, CollectionName, Schema } from "../collections.js";
 import type { Key } from "../composite-keys.js";
 import type { Files, FileTraffic } from "../files.js";
@@ -12,7 +13,6 @@ import type {
   Operation,
   OutcomeAnswer,
   PutOptions,
-  Result,
   Storable,
   TransactOptions,
   ValidatorFunction,
@@ -34,7 +34,7 @@ import type {
   SnapshotQuery,
 } from "../reads.js";
 import type { Store } from "../store.js";
-import type { ClearOptions, FunctionOptions, FunctionResult, TransactionFunction } from "../transactions.js";
+import type { ClearOptions, FunctionOptions, TransactionFunction } from "../transactions.js";
 import type { Keeping } from "./backups.js";
 import type { Balloting } from "./ballots.js";
 import type { Constraining } from "./constraints.js";
@@ -49,35 +49,28 @@ import type { Stepping } from "./stepping.js";
 import type { Tracing } from "./tracing.js";
 import type { Turns } from "./turns.js";
 
-type ClusterQueue<T, Input, Joined, Returned> = Queue<
-  T,
-  Input,
-  Run<Joined>,
-  FunctionResult<string>,
-  FunctionResult<Date>,
-  FunctionResult<boolean>,
-  Returned,
-  FunctionResult<string[]>,
-  FunctionResult<string | undefined>
->;
+type ClusterQueue<T, Input, Joined, Returned, Mode extends Aborts> = Queue<T, Input, Run<Joined, Mode>, Returned, Mode>;
 /** The `transaction` of a cluster. */
-type Run<Joined> = <T>(work: TransactionFunction<T, Joined>, options?: FunctionOptions) => Promise<FunctionResult<T>>;
+type Run<Joined, Mode extends Aborts> = <T>(
+  work: TransactionFunction<T, Joined>,
+  options?: FunctionOptions,
+) => Promise<CallResult<T, Mode>>;
 
 /** A cluster of replicas: embedded in this process by `open()`, or reached over the network by `connect()`. */
-export interface Cluster<Joined = NoStores>
-  extends Store<Joined>,
+export interface Cluster<Joined = NoStores, Mode extends Aborts = "throw">
+  extends Store<Joined, Mode>,
     Balloting,
-    Constraining,
+    Constraining<Mode>,
     Keeping,
     Stepping,
     Shareable,
     Disturbing {
   /** Files that are stored in the cluster and replicated with its keys. */
-  readonly files: Files;
+  readonly files: Files<Mode>;
   /** Low-level chunked uploads and downloads. Applications normally use `files`. */
   readonly traffic: FileTraffic;
   /** Ordinary folders on the cluster's machine that take part in transactions. */
-  readonly folders: Folders;
+  readonly folders: Folders<Mode>;
   /** Step-by-step traces of transactions. */
   readonly tracing: Tracing;
   /** Lists and resolves in-doubt transactions. */
@@ -94,12 +87,12 @@ export interface Cluster<Joined = NoStores>
    */
   get<T = Value>(key: Key, options?: ReadOptions): Promise<ReadResult<T>>;
   /** Reads up to 1,000 keys from one consistent snapshot, without locking them. Rejects like `get()`. */
-  read(keys: readonly Key[], options?: ReadOptions): Promise<ReadResult[]>;
+  read<T = Value>(keys: readonly Key[], options?: ReadOptions): Promise<ReadResult<T>[]>;
   /**
    * Reads one page of a range from a consistent snapshot. Without a prefix or bounds it reads all keys. Pass the page's
-   * `next` to get the following page, or use `scanAll<T>()`, which also gives the values a type. Rejects like `get()`.
+   * `next` to get the following page, or use `scanAll()`. Rejects like `get()`.
    */
-  scan(query?: ScanQuery, options?: ReadOptions): Promise<ScanPage>;
+  scan<T = Value>(query?: ScanQuery, options?: ReadOptions): Promise<ScanPage<T>>;
   /** Iterates over all entries of a range, page by page. Each page is its own snapshot, unless `oneMoment` is set. */
   scanAll<T = Value>(query?: ScanQuery, options?: ScanAllOptions): AsyncIterable<Entry<T>>;
   /**
@@ -111,57 +104,60 @@ export interface Cluster<Joined = NoStores>
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
   /**
    * Runs a transaction function, and commits all of its writes or none. Transactions on keys are strictly serializable,
-   * including scans.
+   * including scans. Resolves with the function's return value.
    *
    * **The function may run several times.** It is retried with random backoff when something that it read has changed,
-   * or when a node or database was unavailable. After `maxAttempts` or `deadlineMs`, the last abort is the result. If
+   * or when a node or database was unavailable. After `maxAttempts` or `deadlineMs`, the call rejects with the last abort. If
    * the function throws, nothing is written and the call rejects with that error. Transactions cannot be nested.
    */
   transaction<T, Given = unknown>(
     work: TransactionFunction<T, Joined>,
     options?: Inferring<FunctionOptions, Given>,
-  ): Promise<FunctionResult<TransactionValue<T, Given>>>;
+  ): Promise<CallResult<TransactionValue<T, Given>, Mode>>;
   /**
    * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
-   * As in `transaction()`, `change` may run several times. The `value` of the result is the new value.
+   * As in `transaction()`, `change` may run several times. Resolves with the new value.
    */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
     options?: FunctionOptions,
-  ): Promise<FunctionResult<New>>;
+  ): Promise<CallResult<New, Mode>>;
   /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
-  collection<T = Value>(name: CollectionName): Collection<T, Storable<T>>;
+  collection<T = Value>(name: CollectionName): Collection<T, Storable<T>, Mode>;
   /**
    * Returns a typed view of the keys that start with `name`. The schema validates every value that is written or read.
    */
-  collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): Collection<T, Input>;
+  collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): Collection<T, Input, Mode>;
   /** Returns a typed queue. The type is not checked at run time. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`. */
-  queue<T = Value, Returned = unknown>(name: string): ClusterQueue<Stored<T>, QueueInput<T>, Joined, Returned>;
+  queue<T = Value, Returned = unknown>(name: string): ClusterQueue<Stored<T>, QueueInput<T>, Joined, Returned, Mode>;
   /** Returns a typed queue. The schema validates the data of each job when it is sent, and parses it for the handler. */
-  queue<T, Input, Returned = unknown>(name: string, schema: Schema<Input, T>): ClusterQueue<T, Input, Joined, Returned>;
+  queue<T, Input, Returned = unknown>(
+    name: string,
+    schema: Schema<Input, T>,
+  ): ClusterQueue<T, Input, Joined, Returned, Mode>;
   /**
    * Starts a worker that claims jobs from a queue and runs `handler` for each. Any number of workers in any number of
    * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
    * crashes.
    */
-  work<T = Value>(queue: string, handler: JobHandler<Stored<T>, Run<Joined>>, options?: WorkOptions): JobWorker;
+  work<T = Value>(queue: string, handler: JobHandler<Stored<T>, Run<Joined, Mode>>, options?: WorkOptions): JobWorker;
   /** Sets one key, in its own transaction. */
-  put<T>(key: Key, value: Storable<T>, options?: PutOptions): Promise<Result>;
+  put<T>(key: Key, value: Storable<T>, options?: PutOptions): Promise<WriteResult<Mode>>;
   /** Deletes one key, in its own transaction. Deleting a key that does not exist also commits. */
-  del(key: Key, options?: DelOptions): Promise<Result>;
+  del(key: Key, options?: DelOptions): Promise<WriteResult<Mode>>;
   /**
-   * Deletes all keys with a prefix or in a range. The `value` of the result is their number.
+   * Deletes all keys with a prefix or in a range, and resolves with their number.
    *
    * This is not atomic: it deletes 1,000 keys per transaction. Use `t.clear()` to delete all or none. If a batch fails
    * after others have committed, the call rejects, and the message says how many keys were deleted.
    */
-  clear(query: ClearQuery, options?: ClearOptions): Promise<FunctionResult<number>>;
+  clear(query: ClearQuery, options?: ClearOptions): Promise<CallResult<number, Mode>>;
   /**
    * Commits a list of operations atomically. The limits are 10,000 operations on keys, 1,000 checks and 16 MiB. Each
    * key may appear in only one operation. Bad input rejects with `invalid` or `too-large`, and nothing is written.
    */
-  transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result>;
+  transact(operations: readonly Operation[], options?: TransactOptions): Promise<WriteResult<Mode>>;
   /** Looks up the outcome of a transaction by its id or idempotency key. Use it after the outcome `unknown`. */
   outcome(txn: string): Promise<OutcomeAnswer>;
   /** Returns the state of each node, the in-doubt transactions and the transaction counts. */
@@ -171,7 +167,7 @@ export interface Cluster<Joined = NoStores>
   }): Promise<Status>;
   /** Reads one page of the keys in a range, like `scan()` but without the values. */
   keys(query: ScanQuery, options?: ReadOptions): Promise<KeyPage>;
-  /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */
+  /** Returns the keys that start with `prefix`, in order. `limit` is 1 to 10,000. Without it, 10,000 keys or more reject with `too-large`. */
   keys(prefix?: Key, limit?: number): Promise<Key[]>;
   /** Lists the locks that transactions hold, for each node. */
   locks(): Promise<LockStatus[]>;
@@ -213,3 +209,6 @@ export interface Cluster<Joined = NoStores>
    */
   close(): Promise<void>;
 }
+
+/** A `Cluster` with `aborts: "return"`. Each write resolves with a result whose `outcome` you must check. */
+export type ReturningCluster<Joined = NoStores> = Cluster<Joined, "return">;

@@ -2,7 +2,8 @@
 
 import type { Kind, ValueType } from "../../../actors/data/value-rules.js";
 import type { ProtocolName } from "../../../actors/transaction.js";
-import type { Json, Key, Result } from "../operations.js";
+import type { Aborts, WriteResult } from "../aborts.js";
+import type { Json, Key } from "../operations.js";
 
 /** Rules for all keys with a prefix. Only `createOnly` and `mustExist` also apply to deletions. */
 export type ConstraintRules = {
@@ -41,7 +42,7 @@ export type ChangeOptions = {
 };
 
 /** Constraints on values. A cluster can have 1,000, with one rule of each kind per prefix. */
-export interface Constraining {
+export interface Constraining<Mode extends Aborts = "throw"> {
   /** Lists all constraints, ordered by prefix. */
   constraints(): Promise<Constraint[]>;
   /**
@@ -53,10 +54,10 @@ export interface Constraining {
    * for transactions that are writing these keys, and blocks new ones until it ends. Bad input rejects with `invalid`
    * or `too-large`.
    */
-  constrain(prefix: Key, rules: ConstraintRules, options?: ChangeOptions): Promise<Result>;
+  constrain(prefix: Key, rules: ConstraintRules, options?: ChangeOptions): Promise<WriteResult<Mode>>;
   /**
    * Removes the rules of the given kinds from `prefix`, or all of its rules. Rejects with `not-found`, and changes
    * nothing, if there is no such rule.
    */
-  unconstrain(prefix: Key, kinds?: readonly ConstraintKind[], options?: ChangeOptions): Promise<Result>;
+  unconstrain(prefix: Key, kinds?: readonly ConstraintKind[], options?: ChangeOptions): Promise<WriteResult<Mode>>;
 }

@@ -83,11 +83,8 @@ export type OpenOptions = {
    * folder.
    */
   detour?: string | undefined;
-  /**
-   * How a transaction that did not commit is reported: `"return"` resolves with a result whose `outcome` you must
-   * check, and `"throw"` rejects with an `AyesError`. Default: `"return"`.
-   */
-  aborts?: "return" | undefined;
+  /** With `"throw"`, the default, a write that did not commit, or may not have, rejects. With `"return"`, it resolves with its `outcome`. */
+  aborts?: "throw" | undefined;
   /**
    * Databases and other participants, by name: `{ orders: postgres(pool) }`. A transaction function enlists one with
    * `t.join("orders")`.
@@ -146,7 +143,7 @@ export const OPEN_RULES: OptionRules<OpenOptions> = {
   autoRepair: "flag",
   chaos: "flag",
   detour: "text",
-  aborts: "checked",
+  aborts: ["throw", "return"],
   stores: "checked",
   protocol: "checked",
   membership: "checked",

@@ -4,7 +4,7 @@
  * without a row.
  */
 
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { LIMITS } from "../../api/limits.js";
 import type { Key } from "../../api/operations.js";
 import type { DispatchCalls } from "../../jobs/keys/dispatch/calls.js";
@@ -18,12 +18,12 @@ type Made =
 type Part = "traffic" | "folders" | "tracing" | "doubt" | "decisions" | "turns" | "nodes";
 
 /** The calls of a cluster and of its parts that are one question and one answer. */
-export type Parts = Pick<Cluster, "traffic" | "folders" | "doubt" | "decisions" | "turns" | "nodes"> & {
-  cluster: Omit<Cluster, Made | Part | "keys"> & {
+export type Parts = Pick<ReturningCluster, "traffic" | "folders" | "doubt" | "decisions" | "turns" | "nodes"> & {
+  cluster: Omit<ReturningCluster, Made | Part | "keys"> & {
     /** The first keys with a prefix. */
     keys(prefix?: Key, limit?: number): Promise<Key[]>;
   };
-  tracing: Pick<Cluster["tracing"], "trace" | "traces">;
+  tracing: Pick<ReturningCluster["tracing"], "trace" | "traces">;
   /** A backup as it crosses a connection: piece by piece, with an empty one at the end. */
   backups: { open(): Promise<string>; read(id: string): Promise<Uint8Array>; close(id: string): Promise<void> };
   jobs: DispatchCalls;
@@ -193,7 +193,7 @@ export function perform(parts: Answering, method: Method, args: readonly unknown
 }
 
 /** A cluster taken apart for `perform`. */
-export function partsOf(cluster: Cluster): Omit<Parts, "backups" | "jobs"> {
+export function partsOf(cluster: ReturningCluster): Omit<Parts, "backups" | "jobs"> {
   const { traffic, folders, tracing, doubt, decisions, turns, nodes } = cluster;
   return { cluster, traffic, folders, tracing, doubt, decisions, turns, nodes };
 }

@@ -1,6 +1,6 @@
 /** The calls of a cluster on several machines that are refused, or done in another way. */
 
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { AyesError } from "../../api/errors.js";
 import type { Distance } from "../../nodes/hosts/distance.js";
 import type { Supervisor } from "../../nodes/supervisor/supervisor.js";
@@ -13,7 +13,7 @@ import { servingOf } from "./status/serving-replicas.js";
 export function distantParts(
   distance: Distance,
   { supervisor, repairs }: { supervisor: Supervisor; repairs: Pick<RepairService, "requireAgreement"> },
-): Pick<Cluster, "folders" | "backup" | "compact"> {
+): Pick<ReturningCluster, "folders" | "backup" | "compact"> {
   const { machines, certificates } = distance;
   const { folders } = partsFrom(async () => {
     const next = "use a cluster on one machine for folders";

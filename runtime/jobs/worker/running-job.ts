@@ -3,7 +3,7 @@
 import { AyesError, reasonOf } from "../../api/errors.js";
 import type { Job, JobAttempt } from "../../api/jobs.js";
 import type { Undoing } from "../../api/sagas.js";
-import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction } from "../../api/store.js";
+import type { ReturningStore, StoreFunction, StoreFunctionOptions, StoreTransaction } from "../../api/store.js";
 import type { FunctionResult } from "../../api/transactions.js";
 import { currentScope } from "../../async/nesting.js";
 import { decodePayload, withoutTags } from "../../encoding/payloads.js";
@@ -223,7 +223,7 @@ export class RunningJob {
     return this.#controller.signal;
   }
 
-  #jobWith(undoing: Undoing | undefined): Job<unknown, Store["transaction"]> {
+  #jobWith(undoing: Undoing | undefined): Job<unknown, ReturningStore["transaction"]> {
     const { id, data, attempt, maxAttempts, sentAt, dueAt } = this.#shown;
     const [signal, saga] = [(): AbortSignal => this.#signal(), (): Steps => this.#saga()];
     return {

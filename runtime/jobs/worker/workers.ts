@@ -7,6 +7,7 @@ import type { Drained } from "../../api/queues.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { handedOut, handled } from "../../async/handled-promises.js";
 import { Semaphore } from "../../async/semaphore.js";
+import { withCheckedCalls } from "../../validation/call-forms.js";
 import { DEFAULT_POLICY } from "../policy.js";
 import { checkClose, type Task } from "../validation.js";
 import { HandlerScope } from "./handler-scope.js";
@@ -45,11 +46,12 @@ export class Workers {
       const deadlineMs = checkClose(options);
       return this.#wait(this.#end(worker, deadlineMs), [worker], deadlineMs);
     };
-    return Object.assign(worker.events.emitter, {
+    const calls = {
       close: (options?: CloseOptions) => handedOut(close(options)),
       health: () => worker.health(),
       [Symbol.asyncDispose]: close,
-    });
+    };
+    return Object.assign(worker.events.emitter, withCheckedCalls("worker", calls));
   }
 
   async drain(task: Task): Promise<Drained> {

@@ -1,4 +1,4 @@
-/** Follows the savepoints of a transaction, so that a rollback also undoes what Ayes holds in memory until the commit, such as jobs. */
+/** Follows the savepoints of a transaction, so that a rollback also undoes what Ayes holds in memory until the commit, such as keys and jobs. */
 
 import { statementsIn } from "./savepoints.js";
 
@@ -6,6 +6,9 @@ const SUSPECT = /\b(?:savepoint|release|rollback)\b/i;
 /** The statements in a block of MariaDB need not run. */
 const BLOCK = /^\s*begin\s+not\s+atomic\b/i;
 const COMMAND = /^(savepoint|release|rollback(?:\s+(?:work|transaction))?\s+to)\b\s*(?:savepoint\b\s*)?(.+)$/is;
+
+/** Registers how to undo a change in memory. See `UndoLog.add`. */
+export type OnRollback = (undo: () => void) => void;
 
 type Work = (inner: object) => unknown;
 type Savepoint = { name: string; rollBack(): void };
@@ -16,22 +19,23 @@ export class UndoLog {
   readonly #open: Savepoint[] = [];
   /** The savepoints that the latest statement has released. */
   #released: Savepoint[] = [];
+  #isMarked = false;
 
   constructor(tokens: RegExp) {
     this.#tokens = tokens;
   }
 
-  /** Calls `undo`, possibly more than once, if the transaction is rolled back to a savepoint that exists now. */
+  /** Calls `undo` if the transaction is rolled back to a savepoint that exists now. The latest is called first. */
   add(undo: () => void): void {
-    this.#undos.push(undo);
+    if (this.#isMarked) this.#undos.push(undo);
   }
 
   /** Returns a function that undoes everything that is added from now on. */
   mark(): () => void {
-    let start = this.#undos.length;
+    const start = this.#undos.length;
+    this.#isMarked = true;
     return () => {
-      for (const undo of this.#undos.slice(start)) undo();
-      start = this.#undos.length;
+      for (const undo of this.#undos.splice(start).reverse()) undo();
     };
   }
 

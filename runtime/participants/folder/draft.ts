@@ -6,6 +6,7 @@ import type { FolderFileStat, TransactionFolder } from "../../api/folders.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import { Source } from "../../encoding/source.js";
 import { checkPathPrefix, noFile } from "../../validation/file-paths.js";
+import type { OnRollback } from "../database/undo-log.js";
 import type { AttachedFolder } from "./attached-folder.js";
 import type { Revision } from "./commit-order.js";
 import { type Layout, onDisk } from "./layout.js";
@@ -18,6 +19,7 @@ export class FolderDraft implements TransactionFolder {
   readonly folder: AttachedFolder;
   readonly #stagings: FolderStagings;
   readonly #spellings: Spellings;
+  readonly #onRollback: OnRollback | undefined;
   /** Changes to one path apply in the order of their calls. */
   readonly #changes = new KeyedQueue();
   /** The digest of each file when it was first looked at. `null`: there was none. */
@@ -38,7 +40,8 @@ export class FolderDraft implements TransactionFolder {
   flaw: Why | undefined;
   #isOver = false;
 
-  constructor(folder: AttachedFolder, stagings: FolderStagings) {
+  constructor(folder: AttachedFolder, stagings: FolderStagings, onRollback?: OnRollback) {
+    this.#onRollback = onRollback;
     this.folder = folder;
     this.#stagings = stagings;
     this.#spellings = new Spellings(folder.layout.dir);
@@ -80,8 +83,7 @@ export class FolderDraft implements TransactionFolder {
     await this.#changes.run([checked], async () => {
       await this.#lookBeforeWrite(checked);
       const staged = await this.#stagings.take(await this.#layout(), checked, taken);
-      this.#requireOpen();
-      this.writes.set(checked, staged);
+      this.#set(checked, staged);
     });
   }
 
@@ -89,9 +91,15 @@ export class FolderDraft implements TransactionFolder {
     const checked = checkFolderPath(path);
     await this.#changes.run([checked], async () => {
       if (!(await this.exists(checked))) throw noFile(checked);
-      this.#requireOpen();
-      this.writes.set(checked, null);
+      this.#set(checked, null);
     });
+  }
+
+  #set(path: string, file: Staged | null): void {
+    this.#requireOpen();
+    const before = this.writes.get(path);
+    this.writes.set(path, file);
+    this.#onRollback?.(() => (before === undefined ? this.writes.delete(path) : this.writes.set(path, before)));
   }
 
   end(): void {

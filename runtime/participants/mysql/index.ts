@@ -1,7 +1,7 @@
 /** MariaDB and MySQL as stores that take part in transactions, by XA, or decide for others. */
 
 import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
-import { warnOfOptions } from "../../validation/options.js";
+import { requireOptions } from "../../validation/options.js";
 import { refuseSchema } from "../database/layout.js";
 import { Server } from "./connection.js";
 import { MysqlDecider } from "./decider.js";
@@ -29,7 +29,7 @@ export function mysql<Pool extends MysqlPool>(
 ): DatabaseParticipant<ConnectionOf<Pool>>;
 export function mysql(pool: MysqlPool, options: { decides?: boolean } = {}): unknown {
   refuseSchema("mysql", options, "Ayes keeps its tables in the default database of the pool");
-  warnOfOptions("mysql", options, STORE_RULES);
+  requireOptions("mysql", options, STORE_RULES);
   const server = new Server(driverPoolOf(pool));
   return options.decides ? new MysqlDecider(server) : new MysqlParticipant(server);
 }

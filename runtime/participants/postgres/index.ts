@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { DatabaseParticipant, Decider, SchemaOption } from "../../api/participants.js";
-import { warnOfOptions } from "../../validation/options.js";
+import { requireOptions } from "../../validation/options.js";
 import { clientNameOf, describeClient, lookalikeOf } from "../database/application-transaction.js";
 import { hasAll, propertyAt } from "../database/library-objects.js";
 import { ANSWER_MS, type Database, noConnection } from "./connection.js";
@@ -60,7 +60,7 @@ export function postgres<Given extends object>(
   options?: { decides?: false } & SchemaOption & PoolOption,
 ): DatabaseParticipant<TransactionOf<Given>>;
 export function postgres(db: object, options: { decides?: boolean } & SchemaOption & PoolOption = {}): object {
-  warnOfOptions("postgres", options, { ...POSTGRES_RULES, pool: "checked" });
+  requireOptions("postgres", options, { ...POSTGRES_RULES, pool: "checked" });
   const database = databaseOf(db, options.pool);
   const participant = new PostgresParticipant(database, checkSchema(options.schema));
   return options.decides ? participant.decider : participant;

@@ -1,7 +1,7 @@
 /** A file of SQLite as a store that takes part in transactions. It cannot promise, so it decides in those that use it. */
 
 import { type Decider, STORE_RULES } from "../../api/participants.js";
-import { warnOfOptions } from "../../validation/options.js";
+import { requireOptions } from "../../validation/options.js";
 import { refuseSchema } from "../database/layout.js";
 import { SqliteFile } from "./connection.js";
 import { SqliteDecider } from "./decider.js";
@@ -34,7 +34,7 @@ export function sqlite<Db extends object, Handle = Db>(
 ): Decider<Given<Handle>>;
 export function sqlite(file: unknown, lay: unknown = asItIs): Decider<unknown> {
   refuseSchema("sqlite", Object(lay), "Ayes keeps its tables in the file that you pass");
-  if (typeof lay !== "function") warnOfOptions("sqlite", Object(lay), STORE_RULES);
+  if (typeof lay !== "function") requireOptions("sqlite", Object(lay), STORE_RULES);
   const laid = typeof lay === "function" ? (db: object): unknown => lay(db) : asItIs;
   return new SqliteDecider(new SqliteFile(openerOf(file)), laid);
 }

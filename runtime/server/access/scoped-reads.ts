@@ -2,7 +2,7 @@
 
 import type { RangeQuery } from "../../../actors/data/key-order.js";
 import type { Check as CoreCheck, KeyRange } from "../../../actors/transaction.js";
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import type { Key } from "../../api/operations.js";
 import type { ReadOptions, ScanPage, Snapshot, SnapshotQuery, SnapshotScan } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery, WatchEvent } from "../../api/watches.js";
@@ -13,7 +13,7 @@ import { checkChanges } from "../../validation/watches.js";
 import type { Scope } from "./scope.js";
 
 export async function scopedSnapshot(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   scope: Scope,
   query: SnapshotQuery,
   options?: ReadOptions,
@@ -30,7 +30,12 @@ export function requireChecks(scope: Scope, checks: readonly CoreCheck[]): void 
   for (const check of checks) "range" in check ? scope.requireRange(check.range) : scope.requireKey(check.key);
 }
 
-export async function scopedKeys(cluster: Cluster, scope: Scope, prefix?: Key, limit?: number): Promise<Key[]> {
+export async function scopedKeys(
+  cluster: ReturningCluster,
+  scope: Scope,
+  prefix?: Key,
+  limit?: number,
+): Promise<Key[]> {
   return cluster.keys(narrowed(scope, prefix), limit);
 }
 
@@ -41,7 +46,7 @@ function narrowed(scope: Scope, prefix: Key | undefined): Key {
 }
 
 export async function scopedCount(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   scope: Scope,
   prefix?: Key,
   options?: ReadOptions,
@@ -49,7 +54,11 @@ export async function scopedCount(
   return cluster.count(narrowed(scope, prefix), options);
 }
 
-export async function scopedChanges(cluster: Cluster, scope: Scope, asked?: ChangesQuery): Promise<ChangesPage> {
+export async function scopedChanges(
+  cluster: ReturningCluster,
+  scope: Scope,
+  asked?: ChangesQuery,
+): Promise<ChangesPage> {
   const { prefix = "", deadlineMs } = checkChanges(asked);
   const [first = prefix, ...others] = scope.narrowOrRefuse(prefix);
   if (others.length === 0) return cluster.changes({ ...asked, prefix: shownKey(first) });

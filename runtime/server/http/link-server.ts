@@ -4,7 +4,7 @@
  */
 
 import type { Duplex } from "node:stream";
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import { poll } from "../../async/polling.js";
@@ -77,7 +77,7 @@ export class ServedLink {
   #finishing = false;
   #isSupported = true;
 
-  constructor(socket: Duplex, head: Buffer, cluster: Cluster, { name, delayMs, grant }: Served) {
+  constructor(socket: Duplex, head: Buffer, cluster: ReturningCluster, { name, delayMs, grant }: Served) {
     this.#socket = socket;
     this.#resources = new ConnectionResources(cluster);
     this.#jobs = new ServedJobs(cluster, grant);

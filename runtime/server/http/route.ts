@@ -3,7 +3,7 @@
 import type { HttpBindings } from "@hono/node-server";
 import type { Hono } from "hono";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import type { Call, Rights } from "../../engines/calls/table.js";
 import { checkNode } from "../../validation/requests.js";
 import { requireCall } from "../access/rights.js";
@@ -29,7 +29,7 @@ import {
 export type HttpApp = Hono<{ Bindings: HttpBindings }>;
 
 /** What a route can use in every server, and in `app.dashboard()`. */
-export type Served = { cluster: Cluster; rights: Rights; traffic: Pick<HttpTraffic, "text"> };
+export type Served = { cluster: ReturningCluster; rights: Rights; traffic: Pick<HttpTraffic, "text"> };
 
 /** What the routes for files need. */
 export type FilesServed = Served & {

@@ -1,6 +1,6 @@
 /** Connects the workers of one client to the dispatcher of the cluster. Their subscriptions end with the connection. */
 
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { Waiters } from "../../async/wake-up.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import { jobsIn } from "../../jobs/jobs.js";
@@ -29,7 +29,7 @@ export class ServedJobs implements DispatchCalls {
   readonly #polls = new Waiters();
   #hasLeft = false;
 
-  constructor(cluster: Cluster, grant: Grant) {
+  constructor(cluster: ReturningCluster, grant: Grant) {
     this.#store = jobsIn(cluster).store as KeyJobStore;
     this.#grant = grant;
   }

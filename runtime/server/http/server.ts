@@ -1,6 +1,6 @@
 /** Serves a cluster on one port, over HTTP and to programs that `connect`. */
 
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import type { Log } from "../../api/log.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import { tokensPath } from "../../engines/cluster/data-folder/token-file.js";
@@ -60,11 +60,11 @@ export type Serving = {
 /** A server that listens before its cluster is open. */
 export type Entrance = Serving & {
   /** Serves this cluster, which is that of the folder, from now on. */
-  open(cluster: Cluster, extras?: readonly Extra[]): Promise<void>;
+  open(cluster: ReturningCluster, extras?: readonly Extra[]): Promise<void>;
 };
 
 /** Serves a cluster over HTTP and to `connect`. Rejects with `port-taken`, or `invalid` for what `checkPlace` refuses. */
-export async function serve(cluster: Cluster, options: ServeOptions): Promise<Serving> {
+export async function serve(cluster: ReturningCluster, options: ServeOptions): Promise<Serving> {
   const entrance = await listenFirst(options, (await cluster.status()).data);
   await entrance.open(cluster, options.extras).catch(async (error: unknown) => {
     await entrance.close();
@@ -93,7 +93,7 @@ export async function listenFirst(
   traffic.serves([...PATHS, ...HEALTH_PATHS, LINK_PATH]);
   if (log) server.once("close", logIncidents(log));
   let room: Room | undefined;
-  const open = async (cluster: Cluster, extras: readonly Extra[] = []) => {
+  const open = async (cluster: ReturningCluster, extras: readonly Extra[] = []) => {
     room = new Room(cluster, { onRequest: options.onRoomRequest, log });
     const { cluster: name, delayMs } = await cluster.status();
     const isPublic = !isLoopback(place.host);

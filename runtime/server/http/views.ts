@@ -1,6 +1,6 @@
 /** Makes one restricted cluster with its application for each grant, when it is first needed. */
 
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import type { Rights } from "../../engines/calls/table.js";
 import { restricted } from "../access/restricted.js";
@@ -9,7 +9,7 @@ import { Bodies } from "./protocol/body-stream.js";
 import type { ClusterServed, HttpApp } from "./route.js";
 import type { Extra } from "./routes/extra.js";
 
-export type View = { cluster: Cluster; http: HttpApp };
+export type View = { cluster: ReturningCluster; http: HttpApp };
 
 type Shared = Pick<ClusterServed, "patienceMs" | "traffic" | "room"> & { extras: readonly Extra[] };
 
@@ -17,13 +17,13 @@ type Shared = Pick<ClusterServed, "patienceMs" | "traffic" | "room"> & { extras:
 const VIEWS_MOST = 64;
 
 export class Views {
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #allowed: Omit<Rights, "grant">;
   readonly #options: Shared;
   readonly #bodies: Bodies;
   readonly #views = new Map<string, View>();
 
-  constructor(cluster: Cluster, { chaos, ...options }: Shared & Omit<Rights, "grant">) {
+  constructor(cluster: ReturningCluster, { chaos, ...options }: Shared & Omit<Rights, "grant">) {
     this.#cluster = cluster;
     this.#allowed = { chaos };
     this.#options = options;

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId, Outcome } from "../../../actors/transaction.js";
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { asAyesError, explain, type Why } from "../../api/errors.js";
 import type { Check, Operation, Proposal } from "../../api/operations.js";
 import { Learned } from "./learned.js";
@@ -10,7 +10,7 @@ import { type Question, Round, type Voter } from "./round.js";
 import type { Person, RoundScene } from "./scene.js";
 
 type DecisionOptions = {
-  cluster: Cluster;
+  cluster: ReturningCluster;
   question: Question;
   voters: readonly Voter[];
   /** Called for each change that people see. */

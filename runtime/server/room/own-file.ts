@@ -1,6 +1,6 @@
 /** Each person has a file in the cluster, `room/NAME.txt`, with a line for each committed text. It outlasts a logout. */
 
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import type { Check, Operation } from "../../api/operations.js";
@@ -10,7 +10,7 @@ export const FOLDER = "room/";
 /** A person's file is read as a whole, so it may not be larger. */
 const BYTES_MOST = 1024 * 1024;
 
-type Files = Pick<Cluster, "files">;
+type Files = Pick<ReturningCluster, "files">;
 type OwnFile = { bytes: Uint8Array; version: string | undefined };
 
 export function pathOf(name: string): string {

@@ -1,7 +1,7 @@
 /** The room: people who log in under their own names, talk, and decide together what the cluster commits. */
 
 import { homeOf, type NodeId, type Outcome } from "../../../actors/transaction.js";
-import type { Cluster } from "../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import type { CrashPoint } from "../../api/cluster/crash-points.js";
 import type { Status } from "../../api/cluster/status.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
@@ -38,7 +38,7 @@ const SETTLING_MS = 5000;
 const LINES_MOST = 200;
 
 export class Room {
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #options: RoomOptions;
   readonly #people: People;
   readonly #waiters = new Waiters();
@@ -51,7 +51,7 @@ export class Room {
   #struck: Decision | undefined;
   #chaos = false;
 
-  constructor(cluster: Cluster, options: RoomOptions = {}) {
+  constructor(cluster: ReturningCluster, options: RoomOptions = {}) {
     this.#cluster = cluster;
     this.#options = options;
     this.#people = new People({ graceMs: options.graceMs ?? GRACE_MS, onGone: (person) => this.#onGone(person) });

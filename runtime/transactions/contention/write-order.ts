@@ -22,7 +22,6 @@ import { tryOr } from "../../support/thrown-values.js";
 import { checkOptions } from "../../validation/transactions.js";
 import { copiedWrite } from "./copied-write.js";
 import type { KeyedWrites } from "./keyed-writes.js";
-import { noteOuterWrite } from "./outer-writes.js";
 import { type SlowWrite, SlowWrites } from "./slow-writes.js";
 import { TurnTaking } from "./turn-taking.js";
 import { UnknownWrites } from "./unknown-writes.js";
@@ -63,7 +62,6 @@ export class WriteOrder {
 
   /** `ownChecks` are added by a call such as `files.delete`. They do not make the write conditional. */
   transact(given: readonly Operation[], how?: TransactOptions, ownChecks: readonly Check[] = []): Promise<Result> {
-    noteOuterWrite(() => subjectsOf(given));
     if (!this.#keyed || !how || !isFromHeader(how)) return this.#advised(this.#transact(given, how, ownChecks), how);
     return this.#keyed.run(given, how, (operations, options, checks) =>
       this.#transact(operations, options, [...ownChecks, ...checks]),
@@ -106,7 +104,6 @@ export class WriteOrder {
    * signal applies from the beginning.
    */
   async transactLater(key: string, prepare: () => Promise<Operation>, given?: TransactOptions): Promise<Result> {
-    noteOuterWrite(() => subjectsOfKey(key));
     const signal = checkOptions(given).signal as AbortSignal | undefined;
     const { options = {} } = copiedWrite([], given) ?? {};
     if (signal?.aborted) return cancelled(options);

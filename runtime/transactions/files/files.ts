@@ -23,11 +23,13 @@ import { handled } from "../../async/handled-promises.js";
 import { describedBy } from "../../encoding/file-contents.js";
 import { type Sent, send, stage, uploadLost } from "../../encoding/file-sources.js";
 import { Source } from "../../encoding/source.js";
+import type { JobSink } from "../../jobs/job-draft.js";
 import { copyOfArgument } from "../../support/copied-arguments.js";
 import { noFile } from "../../validation/file-paths.js";
-import { warnIfIgnored, warnOfOptions } from "../../validation/options.js";
+import { requireOptions, requireRecord } from "../../validation/options.js";
 import { asArgument, checkOperations, OPTION_FIELDS, requireFields } from "../../validation/transactions.js";
 import type { WriteOrder } from "../contention/write-order.js";
+import { enclosingAttempt } from "../outer-calls.js";
 import { pageOfOneSnapshot } from "../scans.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
 import { readingOf } from "./reading.js";
@@ -35,12 +37,13 @@ import { readingOf } from "./reading.js";
 /** The calls of a cluster that its files are made of. */
 export type FileGround = {
   readonly traffic: FileTraffic;
+  readonly jobs: JobSink;
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
 };
 
 const PAGE = 1000;
 
-export class ClusterFiles implements Files {
+export class ClusterFiles implements Files<"return"> {
   readonly #ground: FileGround;
   readonly #order: WriteOrder;
 
@@ -60,7 +63,7 @@ export class ClusterFiles implements Files {
     try {
       const { path: checked, key } = rowKey(path);
       const { digest, size, onProgress, type, modifiedAt, mode, ...how } = options ?? {};
-      warnIfIgnored("files.write", options);
+      requireRecord("files.write", options);
       requireFields(how, [...Object.keys(WRITE_FILE_RULES), ...OPTION_FIELDS], "the options");
       const operation = { op: "writeFile", path: checked, ...describedBy({ type, modifiedAt, mode }) } as const;
       if (isStaged(taken)) return await this.#order.transact([{ ...operation, content: taken }], how);
@@ -82,8 +85,10 @@ export class ClusterFiles implements Files {
   }
 
   async read(path: string, given: ReadFileOptions = {}): Promise<FileReading> {
-    warnIfIgnored("files.read", given);
+    requireRecord("files.read", given);
     const { range, ...options } = given ?? {};
+    // The commit checks the version that `stat` has seen.
+    if (enclosingAttempt(this.#ground, options)) await this.stat(path, options);
     return readingOf(this.#ground.traffic, await this.#ground.traffic.openFile(rowKey(path).path, options), range);
   }
 
@@ -125,7 +130,7 @@ export class ClusterFiles implements Files {
     const taken = Source.of(source);
     let staging: Promise<StagedContent> | undefined;
     try {
-      warnOfOptions("files.stage", options, { ...WRITE_FILE_RULES, inline: "checked", signal: "checked" });
+      requireOptions("files.stage", options, { ...WRITE_FILE_RULES, inline: "checked", signal: "checked" });
       return await readUnlessAborted(options ?? {}, (how = {}) => {
         staging = stage(this.#ground.traffic, taken, how);
         return staging;

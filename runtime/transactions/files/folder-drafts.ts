@@ -3,6 +3,7 @@
 import { AyesError, type Why } from "../../api/errors.js";
 import type { TransactionFolder } from "../../api/folders.js";
 import type { About, AttachedFolders, FolderPart, FolderPatience } from "../../engines/engine.js";
+import type { OnRollback } from "../../participants/database/undo-log.js";
 import { FolderDraft } from "../../participants/folder/draft.js";
 import { FolderStagings } from "../../participants/folder/staging.js";
 
@@ -22,11 +23,11 @@ export class FolderDrafts {
   }
 
   /** The folder of this name. Throws `not-found`. */
-  of(name: string): TransactionFolder {
+  of(name: string, onRollback: OnRollback): TransactionFolder {
     if (!this.#service) throw new AyesError("invalid", ELSEWHERE);
     const known = this.#drafts.get(name);
     if (known) return known;
-    const draft = new FolderDraft(this.#service.of(name), this.#stagings);
+    const draft = new FolderDraft(this.#service.of(name), this.#stagings, onRollback);
     this.#drafts.set(name, draft);
     return draft;
   }

@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { ByteRange, FileReading, FileTraffic, OpenFile } from "../../api/files.js";
-import { facadeOf, handled } from "../../async/handled-promises.js";
+import { facadeOf, handedOut, handled } from "../../async/handled-promises.js";
 import { CHUNK_BYTES } from "../../encoding/file-contents.js";
 import { isInterruption } from "../../encoding/file-sources.js";
 import { describe } from "../../support/json-shape.js";
@@ -96,18 +96,22 @@ class OpenReading implements FileReading {
     const pieces = this.#pieces();
     // A generator that is ended before its first step does not run its `finally` block.
     const closeUnread = (): Promise<void> | undefined => (this.#begun ? undefined : this.close());
-    return facadeOf(pieces, {
-      return: (value) => pieces.return(value).finally(closeUnread),
-      throw: (error) => pieces.throw(error).finally(closeUnread),
-    });
+    return facadeOf(
+      pieces,
+      {
+        return: (value) => pieces.return(value).finally(closeUnread),
+        throw: (error) => pieces.throw(error).finally(closeUnread),
+      },
+      handedOut,
+    );
   }
 
   bytes(): Promise<Uint8Array> {
-    return handled(this.#bytes());
+    return this.#bytes();
   }
 
   text(): Promise<string> {
-    return handled(this.#bytes().then((bytes) => Buffer.from(bytes).toString("utf8")));
+    return this.#bytes().then((bytes) => Buffer.from(bytes).toString("utf8"));
   }
 
   close(): Promise<void> {

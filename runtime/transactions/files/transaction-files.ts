@@ -20,7 +20,7 @@ import { KeyedQueue } from "../../async/keyed-queue.js";
 import { describedBy, sha256 } from "../../encoding/file-contents.js";
 import { copyOfArgument } from "../../support/copied-arguments.js";
 import { noFile } from "../../validation/file-paths.js";
-import { warnOfOptions } from "../../validation/options.js";
+import { requireOptions } from "../../validation/options.js";
 import type { PendingCalls } from "../pending-calls.js";
 import { isStaged } from "./files.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
@@ -59,7 +59,7 @@ export class AttemptFiles implements TransactionFiles {
   async #write(path: string, source: FileSource | StagedContent, options: WriteFileOptions = {}): Promise<void> {
     const isDeclared = (options?.size ?? options?.digest) !== undefined;
     const taken = isStaged(source) ? copyOfArgument(source) : this.#stagings.sources.take(source, { path, isDeclared });
-    warnOfOptions("t.files.write", options, WRITE_FILE_RULES);
+    requireOptions("t.files.write", options, WRITE_FILE_RULES);
     const { path: checked } = rowKey(path);
     const description = describedBy(options ?? {});
     const sending = isStaged(taken) ? taken : handled(this.#stagings.send(taken, { ...options }));
@@ -69,7 +69,7 @@ export class AttemptFiles implements TransactionFiles {
   }
 
   async read(path: string, options: { range?: ByteRange } = {}): Promise<FileReading> {
-    warnOfOptions("t.files.read", options, { range: "checked" });
+    requireOptions("t.files.read", options, { range: "checked" });
     const { path: checked, key } = rowKey(path);
     if (this.#rows.written(checked)) {
       throw new AyesError(

@@ -28,7 +28,7 @@ export async function clusterJobRows(rounds: number): Promise<Row[]> {
 
 /** On three replicas. Turns with one busy worker and with four alternate, and each worker is a process. */
 export async function workerRows(rounds: number): Promise<Row[]> {
-  const cluster = await open({ temporary: true });
+  const cluster = await open({ temporary: true, aborts: "return" });
   const serving = await serve(cluster, { port: 0, chaos: false });
   const fleet = await Fleet.start("cluster", { host: serving.url }, 4);
   await fleet.turn(4, { ...EMPTY, backlog: 2 * COUNT });
@@ -48,7 +48,7 @@ export async function workerRows(rounds: number): Promise<Row[]> {
 /** Each worker has a connection of its own. */
 async function idleRow(url: string): Promise<Row> {
   const app = await connect(url, { aborts: "throw" });
-  const clients = await Promise.all(Array.from({ length: IDLE_WORKERS }, () => connect(url)));
+  const clients = await Promise.all(Array.from({ length: IDLE_WORKERS }, () => connect(url, { aborts: "return" })));
   for (const client of clients) client.work("idle", () => "done");
   const queue = app.queue("idle");
   const aborts = async () => Object.values((await app.status()).traffic.aborted).reduce((sum, count) => sum + count, 0);

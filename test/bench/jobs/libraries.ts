@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Pool, type PoolClient, type PoolConfig } from "pg";
-import { connect, join, postgres, type ThrowingStore } from "../../../runtime/client.js";
+import { connect, join, postgres, type Store } from "../../../runtime/client.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { EMPTY, inBulks, queuesOf, type Workload } from "./workloads.js";
 
@@ -42,7 +42,7 @@ export async function inTransaction(pool: Pool, work: (client: PoolClient) => Pr
   client.release();
 }
 
-function ofAyes(app: ThrowingStore): Library {
+function ofAyes(app: Store): Library {
   return {
     fill: (workload) =>
       inBulks(workload, (jobs) =>

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool, type PoolConfig } from "pg";
-import { join, postgres, type ThrowingStore } from "../../../runtime/client.js";
+import { join, postgres, type Store } from "../../../runtime/client.js";
 import { NO_POSTGRES } from "../../servers/postgres-server.js";
 import { atMost, type Row, ratio } from "../applications.js";
 import { median } from "../median.js";
@@ -38,7 +38,7 @@ type Open = { transaction: object; run(text: string, ...values: unknown[]): Prom
 /** `order` inserts a row, calls `work`, and commits. */
 type Application = {
   name: string;
-  app: ThrowingStore;
+  app: Store;
   order(work: (open: Open) => Promise<unknown>): Promise<unknown>;
   close: Work;
 };

@@ -10,7 +10,7 @@ import type * as ayes from "../../../runtime/client.js";
 import { PostgresServer } from "../../servers/postgres-server.js";
 
 /** A joined database lacks some of these methods, and no trial calls them there. */
-export type Store = ayes.ThrowingCluster;
+export type Store = ayes.Cluster;
 export type Setting = { checkout: string; folder: string; deadlineMs: number; protocol: "2pc" | "3pc"; trace: boolean };
 
 export type Target = {

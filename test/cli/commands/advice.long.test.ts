@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { poll } from "../../../cli/terminal/polling.js";
-import { AyesError, type Result, type Store, type TransactOptions } from "../../../runtime/client.js";
+import { AyesError, type Result, type ReturningStore, type TransactOptions } from "../../../runtime/client.js";
 import { connect, givenUpWhen, isHeld, leftInDoubt, open, serve, settled } from "../../fixture.js";
 import { inEtcd } from "../../runtime/jobs/shops.js";
 import { takeWarning } from "../../runtime/jobs/warnings.js";
@@ -118,7 +118,7 @@ await t.test("an id that a crash of the coordinator has abandoned needs a new id
   await settled(cluster);
 });
 
-const failedCheck = (store: Store, how: TransactOptions) =>
+const failedCheck = (store: ReturningStore, how: TransactOptions) =>
   store.put("checked", 1, { ...how, checks: [{ key: "ready", is: "exists" }] }).then(said);
 
 await t.test("a write that can be repeated as it is gets no advice about ids", async (t) => {

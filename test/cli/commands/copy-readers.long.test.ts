@@ -8,7 +8,7 @@ import { downloadFolder } from "../../../cli/statements/families/files/download.
 import { Transfer } from "../../../cli/statements/families/files/transfer.js";
 import { uploadFolder } from "../../../cli/statements/families/files/upload.js";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 import { connect } from "../../fixture.js";
 import { timeLimit } from "../../limits.js";
 import { temporaryFolder } from "../../storage/folder.js";
@@ -97,7 +97,7 @@ t.test("killed in mid-copy: the folder is the old one, or the new one, and nothi
   t.ok([old, fresh].includes(sizes), sizes);
 });
 
-async function list(from: Cluster, prefix: string): Promise<[string, number][]> {
+async function list(from: ReturningCluster, prefix: string): Promise<[string, number][]> {
   const { files } = await from.files.list({ prefix });
   return files.map(({ path, size }) => [path.slice(prefix.length), size]);
 }

@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { jobsText, jobText, queuesText } from "../../../cli/commands/jobs/output.js";
 import type { View } from "../../../cli/terminal/view.js";
-import { type Store, sqlite } from "../../../runtime/client.js";
+import { type ReturningStore, sqlite } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
 import { sample } from "../../sample.js";
@@ -30,7 +30,7 @@ writeFileSync(`${folder}/node_modules/better-sqlite3.js`, `module.exports = requ
 type Answer = { code: number | null; jobs?: { id: string }[] } & Record<string, unknown>;
 type Ayes = (line: string, ...more: string[]) => Promise<Answer>;
 /** `readOnlyUrl` is that of a role which may only select. */
-type Place = { url: string; open(): Promise<Store>; readOnlyUrl?(): Promise<string> };
+type Place = { url: string; open(): Promise<ReturningStore>; readOnlyUrl?(): Promise<string> };
 
 function ayesAt(url: string): Ayes {
   return async (line, ...more) => {
@@ -43,7 +43,7 @@ async function idsOf(answer: Promise<Answer>): Promise<string[] | undefined> {
   return (await answer).jobs?.map(({ id }) => id);
 }
 
-async function sendAndInspect(t: Test, ayes: Ayes, open: Place["open"]): Promise<Store> {
+async function sendAndInspect(t: Test, ayes: Ayes, open: Place["open"]): Promise<ReturningStore> {
   t.match(await ayes("send mails --id ann --group eu", '{"to": "ann"}'), { code: 0, outcome: "committed", id: "ann" });
   const app = await open();
   const mails = app.queue("mails");
@@ -77,7 +77,7 @@ async function sendAndInspect(t: Test, ayes: Ayes, open: Place["open"]): Promise
   return app;
 }
 
-async function change(t: Test, ayes: Ayes, app: Store): Promise<void> {
+async function change(t: Test, ayes: Ayes, app: ReturningStore): Promise<void> {
   const mails = app.queue("mails");
   t.same(await ayes("cancel mails late"), { code: 0, cancelled: "late" });
   t.match(await ayes("cancel mails late"), { code: 1, error: { message: /its state is cancelled/ } });

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { exported } from "../../../cli/commands/export/exporter.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../cli/commands/import/objects.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { silentUrl } from "../../contract/ports.js";
 import { typeAll } from "../../documents/console.js";
@@ -34,7 +34,7 @@ await source.files.write("docs/small", "small", { type: "text/x-small", modified
 await source.files.write("docs/large", LARGE);
 await source.files.copy("docs/large", "docs/again");
 
-async function textOf(cluster: Cluster): Promise<string> {
+async function textOf(cluster: ReturningCluster): Promise<string> {
   let text = "";
   for await (const line of exported(readBackup(cluster.backup()))) text += line;
   return text;

@@ -3,13 +3,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 import { freePorts } from "../../contract/ports.js";
 import { open, serve } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
-async function opened(): Promise<Cluster> {
+async function opened(): Promise<ReturningCluster> {
   const cluster = await open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
   return cluster;

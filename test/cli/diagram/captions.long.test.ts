@@ -7,7 +7,7 @@ import { type Film, filmOf } from "../../../cli/diagram/film.js";
 import { folded } from "../../../cli/diagram/folding.js";
 import { sceneAt } from "../../../cli/diagram/scene.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { CRASH_POINTS, type CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
 import { defaultDeadlines } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
@@ -24,7 +24,12 @@ type Played = { film: Film; text: string };
  * Waits until the transaction has ended everywhere, and checks its film against the journals and the stored data. `cards`
  * are the states that nodes must show in the last frame.
  */
-async function played(t: Test, cluster: Cluster, txn: string, cards: Record<string, string> = {}): Promise<Played> {
+async function played(
+  t: Test,
+  cluster: ReturningCluster,
+  txn: string,
+  cards: Record<string, string> = {},
+): Promise<Played> {
   await until("no key is locked", async () => (await cluster.locks()).length === 0);
   const stored = await Promise.all(REPLICAS.map((replica) => cluster.get(txn, { replica })));
   const outcome = stored.every(({ value }) => value === 1) || txn === "read-only" ? "committed" : "aborted";
@@ -44,15 +49,15 @@ async function played(t: Test, cluster: Cluster, txn: string, cards: Record<stri
   return { film, text };
 }
 
-function put(cluster: Cluster, txn: string, deadlineMs = 30_000, key = txn): Promise<unknown> {
+function put(cluster: ReturningCluster, txn: string, deadlineMs = 30_000, key = txn): Promise<unknown> {
   return cluster.put(key, 1, { id: txn, deadlineMs }).then(({ outcome }) => outcome);
 }
 
-async function isDown(cluster: Cluster, node: string): Promise<boolean> {
+async function isDown(cluster: ReturningCluster, node: string): Promise<boolean> {
   return (await cluster.status()).nodes.some(({ id, state }) => id === node && state === "held");
 }
 
-async function commits(t: Test, cluster: Cluster): Promise<void> {
+async function commits(t: Test, cluster: ReturningCluster): Promise<void> {
   await put(cluster, "commit");
   const { film, text } = await played(t, cluster, "commit", { client: "committed", n1: "committed" });
   t.match(text, /The writes become visible and the locks are released/);
@@ -68,7 +73,7 @@ async function commits(t: Test, cluster: Cluster): Promise<void> {
   await played(t, cluster, "read-only");
 }
 
-async function aborts(t: Test, cluster: Cluster): Promise<void> {
+async function aborts(t: Test, cluster: ReturningCluster): Promise<void> {
   await cluster.crash("n2", { at: "vote-no" });
   await put(cluster, "veto");
   const ends = { c1: "aborted", n1: "aborted", n2: "voted no: aborted", n3: "aborted" };
@@ -96,7 +101,7 @@ async function aborts(t: Test, cluster: Cluster): Promise<void> {
   await played(t, cluster, "timeout");
 }
 
-async function crashes(t: Test, cluster: Cluster, at: CrashPoint): Promise<void> {
+async function crashes(t: Test, cluster: ReturningCluster, at: CrashPoint): Promise<void> {
   const node = AT_PARTICIPANT.has(CRASH_POINTS[at].on) ? "n2" : "c1";
   // The first step of a coordinator logs nothing, so the points for any step strike a participant.
   const victim = CRASH_POINTS[at].on === "turn" ? "n1" : node;

@@ -7,7 +7,7 @@ import { replaysOf } from "../../../cli/diagram/shows/replay.js";
 import { recordLabel } from "../../../cli/diagram/terms.js";
 import { PATIENCE_MS, poll } from "../../../cli/terminal/polling.js";
 import { CRASH_POINTS, type CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 import { takesTargets } from "../../../runtime/validation/crash-points.js";
 import { answeredStatus, isHeld, open, settled } from "../../fixture.js";
 import { pauseFor, withGrowingDeadline } from "../../limits.js";
@@ -41,14 +41,14 @@ export function headingOf({ protocol, node, at, targets }: Scenario): string {
   return `## ${protocol}: crash ${node} at ${at}${targets ? ` targets ${targets}` : ""} stay`;
 }
 
-export function openCluster(): Promise<Cluster> {
+export function openCluster(): Promise<ReturningCluster> {
   return open({ temporary: true, chaos: true, trace: true });
 }
 
 let writes = 0;
 
 /** Returns the scenario's section of the golden file. Throws if a caption keeps contradicting the logs. */
-export async function storyOf(cluster: Cluster, scenario: Scenario): Promise<string> {
+export async function storyOf(cluster: ReturningCluster, scenario: Scenario): Promise<string> {
   const { protocol, node, ...plan } = scenario;
   await cluster.put("stock", 10, { protocol });
   await settled(cluster);
@@ -72,7 +72,7 @@ export async function storyOf(cluster: Cluster, scenario: Scenario): Promise<str
 }
 
 /** A node reports a step after it has logged it, so a caption can be behind the logs for a moment. */
-async function captionAtRest(cluster: Cluster, { protocol, node }: Scenario, id: string, crashed?: Logs) {
+async function captionAtRest(cluster: ReturningCluster, { protocol, node }: Scenario, id: string, crashed?: Logs) {
   const check = async () => {
     const [logs, status] = [await logsOf(cluster, id), await answeredStatus(cluster)];
     const txns = (await cluster.tracing.traces({ limit: 1, internal: false })).map(({ txn }) => txn);
@@ -88,7 +88,7 @@ async function captionAtRest(cluster: Cluster, { protocol, node }: Scenario, id:
   return poll(check, ({ errors }) => errors.length === 0);
 }
 
-async function logsOf(cluster: Cluster, id: string): Promise<Logs> {
+async function logsOf(cluster: ReturningCluster, id: string): Promise<Logs> {
   const logs: Logs = {};
   for (const node of ["c1", ...REPLICAS]) {
     const records = (await cluster.log(node)) as (LogRecord & Partial<Conclusion>)[];

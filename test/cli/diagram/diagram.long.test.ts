@@ -5,13 +5,13 @@ import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Step, Trace } from "../../../runtime/api/cluster/tracing.js";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 import { defaultDeadlines, NO_RESENDS } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const;
 
-async function diagram(cluster: Cluster, txn: string): Promise<Diagram> {
+async function diagram(cluster: ReturningCluster, txn: string): Promise<Diagram> {
   return diagramOf(await cluster.tracing.trace(txn));
 }
 

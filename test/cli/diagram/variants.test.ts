@@ -10,7 +10,7 @@ import { parse } from "../../../cli/statements/parsing/parse.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 import { connect, NO_RESENDS, open, serve, settled } from "../../fixture.js";
 import { withGrowingDeadline } from "../../limits.js";
 import { contains, t } from "../../tap.js";
@@ -25,7 +25,7 @@ t.teardown(async () => {
 });
 
 /** Waits until this many nodes have reported a record of the outcome. */
-function finished(txn: string, nodes: number, { tracing }: Cluster = cluster): Promise<Diagram> {
+function finished(txn: string, nodes: number, { tracing }: ReturningCluster = cluster): Promise<Diagram> {
   const read = async () => diagramOf(await tracing.trace(txn));
   return poll(
     read,

@@ -3,21 +3,21 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { poll, until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 import { open, settled } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { PIPE, promptOn } from "./terminal.js";
 
 /** Any single call may omit a part, because traces arrive late and the statement waits only briefly for the changes. */
-function logWith(cluster: Cluster, line: string, expected: RegExp): Promise<string> {
+function logWith(cluster: ReturningCluster, line: string, expected: RegExp): Promise<string> {
   return poll(
     () => promptOn(cluster)(line),
     (log) => expected.test(log),
   );
 }
 
-function held(cluster: Cluster): Promise<unknown> {
+function held(cluster: ReturningCluster): Promise<unknown> {
   return until("a node is down", async () => (await cluster.status()).nodes.some(({ state }) => state === "held"));
 }
 

@@ -8,14 +8,14 @@ import { type Request, Session } from "../../../cli/statements/session.js";
 import { until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import type { View } from "../../../cli/terminal/view.js";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "" };
 const TERMINAL: View = { ...PIPE, terminal: true, columns: 80 };
 
-function promptOn(cluster: Cluster): (line: string, view?: View) => Promise<string> {
+function promptOn(cluster: ReturningCluster): (line: string, view?: View) => Promise<string> {
   const session = new Session(embedded(cluster), fileReader(undefined));
   return async (line, view = TERMINAL) => {
     const { result = "", remark = "" } = textOf(view, await session.run(parse(line)[0] as Request));

@@ -13,13 +13,13 @@ import { runLines } from "../../../cli/statements/script.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
 import { fileReader, meaning } from "../../../cli/terminal/values.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { bufferedText } from "../../buffered-text.js";
 import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
-const cluster: Cluster = await open({ temporary: true, replicas: 2, chaos: true });
+const cluster: ReturningCluster = await open({ temporary: true, replicas: 2, chaos: true });
 const folder = mkdtempSync(join(tmpdir(), "ayes-cli-"));
 t.teardown(async () => {
   await cluster.close();

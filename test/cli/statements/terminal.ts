@@ -7,13 +7,13 @@ import { Runner } from "../../../cli/statements/runner.js";
 import { Session } from "../../../cli/statements/session.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import type { View } from "../../../cli/terminal/view.js";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 
 export const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "" };
 
 /** Returns a function that types a line, and resolves with its results and remarks. */
 export function promptOn(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   view: View = { ...PIPE, terminal: true },
 ): (line: string) => Promise<string> {
   let screen = "";

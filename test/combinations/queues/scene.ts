@@ -4,7 +4,8 @@ import { AsyncResource } from "node:async_hooks";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { PATIENCE_MS } from "../../../cli/terminal/polling.js";
 import { TIMED_OUT, within } from "../../../runtime/async/deadline.js";
-import { AyesError, type Queue, type Stores, type StoreTransaction, type Value } from "../../../runtime/client.js";
+import { AyesError, type Stores, type StoreTransaction, type Value } from "../../../runtime/client.js";
+import type { ReturningQueue } from "../../fixture.js";
 import type { Application, Shop } from "../application.js";
 import { type Configuration, levelBy, type Side, sidesOf } from "../configurations.js";
 import { holdConnections } from "../exhaustion.js";
@@ -23,7 +24,7 @@ export type QueueScenario = {
   play(scene: Scene): Promise<void>;
 };
 
-export type ShopQueue = Queue<Value, Value, Shop["transaction"]>;
+export type ShopQueue = ReturningQueue<Value, Value, Shop["transaction"]>;
 
 export const OWN_ERROR = "threw the application's own error";
 /** The data of every job has an emoji, which neither LATIN1 nor utf8mb3 can represent. So have ids, groups, results and errors. */
@@ -40,7 +41,7 @@ export class Scene {
   readonly name: string = `queue-${++scenes}`;
   readonly queue: ShopQueue;
   /** The same queue in the other instance. */
-  readonly observed: Queue;
+  readonly observed: ReturningQueue;
   readonly error: Error = new Error(SOLD_OUT);
   readonly differences: string[] = [];
   #freed: Promise<unknown> = Promise.resolve();
@@ -71,7 +72,7 @@ export class Scene {
     return use(this.queue);
   }
 
-  async send(...sending: Parameters<Queue["send"]>): Promise<void> {
+  async send(...sending: Parameters<ReturningQueue["send"]>): Promise<void> {
     this.expect("send", await this.answerOf(() => this.call((queue) => queue.send(...sending))), /^committed/);
   }
 

@@ -2,7 +2,7 @@
 
 import { Pool } from "pg";
 import { until } from "../../../cli/terminal/polling.js";
-import type { ThrowingStore } from "../../../runtime/client.js";
+import type { Store } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
 import { MariadbServer } from "../../servers/mariadb-server.js";
@@ -33,7 +33,7 @@ function everyKind(): object[] {
   return [{}, { id: id() }, { group: "one" }, { id: id(), group: "one" }, { id: id(), replace: true }, { delayMs: 1 }];
 }
 
-async function sendEveryKind(app: ThrowingStore, transaction?: object): Promise<void> {
+async function sendEveryKind(app: Store, transaction?: object): Promise<void> {
   for (const options of everyKind()) await app.send("mails", 0, { ...options, ...(transaction && { transaction }) });
 }
 

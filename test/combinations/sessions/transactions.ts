@@ -1,7 +1,7 @@
 /** Runs the steps of a case in a plain transaction of its library, or through Ayes on the path of the case. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import type { Store, Stores } from "../../../runtime/client.js";
+import type { ReturningStore, Stores } from "../../../runtime/client.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
@@ -9,7 +9,7 @@ import { defaultDeadlines } from "../../fixture.js";
 import type { Client } from "../client.js";
 import { type Case, READ_KEY, type Stage, type Step } from "./subject.js";
 
-type App = Store<Stores>;
+type App = ReturningStore<Stores>;
 type Work = Parameters<App["transaction"]>[0];
 
 /** `name` is unique, and names the keys and the queues of the case. `second` opens a pool of the second database. */

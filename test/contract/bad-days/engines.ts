@@ -6,7 +6,7 @@ import { join as joinPath } from "node:path";
 import { promisify } from "node:util";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import { type EtcdUrl, mysql, postgres, type ThrowingStore } from "../../../runtime/client.js";
+import { type EtcdUrl, mysql, postgres, type Store } from "../../../runtime/client.js";
 import { textOf } from "../../documents/pages.js";
 import { connect, join, open, serve } from "../../fixture.js";
 import { timeLimit } from "../../limits.js";
@@ -27,7 +27,7 @@ export type Running = {
   target: Target;
   /** The URL for a proxy on this port. */
   urlAt(port: number): string;
-  open(url: string): Promise<{ app: ThrowingStore; end?(): Promise<unknown> }>;
+  open(url: string): Promise<{ app: Store; end?(): Promise<unknown> }>;
   /** Uses up the storage. It is missing if that needs a small disk, which only root can mount. */
   fill: (() => Promise<Remedy>) | undefined;
   stop(): Promise<unknown>;

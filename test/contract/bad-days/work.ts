@@ -4,18 +4,18 @@ import { deepStrictEqual } from "node:assert";
 import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
 import { poll } from "../../../cli/terminal/polling.js";
-import type { ThrowingStore } from "../../../runtime/client.js";
+import type { Store } from "../../../runtime/client.js";
 import { runAyes } from "../../cli/ayes.js";
 
 /** A file of two chunks. At 2 Mbit/s, each chunk takes longer than any limit for a silence. */
 export const PHOTO = randomBytes(2 * 1024 * 1024);
 
 /** `url` is for the commands. `since` is a position from before the stored key, and `job` is a finished job. */
-export type Scene = { app: ThrowingStore; url: string; since: string; job: string };
+export type Scene = { app: Store; url: string; since: string; job: string };
 export type Work = Record<string, () => Promise<unknown>>;
 
 /** Stores what the reads expect. */
-export async function seed(app: ThrowingStore): Promise<Pick<Scene, "since" | "job">> {
+export async function seed(app: Store): Promise<Pick<Scene, "since" | "job">> {
   const { position: since } = await app.changes();
   await app.put("stock/tea", 10);
   await app.files.write("photo.jpg", PHOTO);
@@ -72,7 +72,7 @@ export function writes({ app }: Scene, day: string, content: Uint8Array, deadlin
   };
 }
 
-async function runJob(app: ThrowingStore, name: string): Promise<string> {
+async function runJob(app: Store, name: string): Promise<string> {
   const queue = app.queue(name);
   const id = await queue.send({ to: "ann" });
   const worker = queue.work(async () => "sent");

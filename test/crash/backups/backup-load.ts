@@ -1,6 +1,6 @@
 /** What clients do while a backup is taken, and what must hold of whatever is restored from it. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Operation } from "../../../runtime/api/operations.js";
 
 const ACCOUNTS = 8;
@@ -11,13 +11,13 @@ const MOVERS = 6;
 const FILE_BYTES = 70_000;
 
 export class BackupLoad {
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #acknowledged: string[] = [];
   #goesOn = true;
   #count = 0;
   #clients: Promise<unknown>[] = [];
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ReturningCluster) {
     this.#cluster = cluster;
   }
 
@@ -82,7 +82,7 @@ export class BackupLoad {
 }
 
 /** What is wrong with a restored cluster, given what had been acknowledged before its backup began. */
-export async function flawsIn(restored: Cluster, acknowledged: readonly string[]): Promise<string[]> {
+export async function flawsIn(restored: ReturningCluster, acknowledged: readonly string[]): Promise<string[]> {
   const flaws: string[] = [];
   const [left, right, accounts] = await Promise.all(
     ["left/", "right/", "account/"].map(async (prefix) => {
@@ -101,7 +101,7 @@ export async function flawsIn(restored: Cluster, acknowledged: readonly string[]
 }
 
 /** A link is never there without those before it. */
-async function flawsInChain(restored: Cluster): Promise<string[]> {
+async function flawsInChain(restored: ReturningCluster): Promise<string[]> {
   const keys = Array.from({ length: LINKS }, (_, place) => `chain/${place}`);
   const links = (await restored.read(keys)).map(({ value }) => Number(value ?? 0));
   const last = Math.max(...links);
@@ -110,7 +110,7 @@ async function flawsInChain(restored: Cluster): Promise<string[]> {
   return isWhole ? [] : [`the chain has a gap: ${links.join(" ")}`];
 }
 
-async function flawsInFile(restored: Cluster): Promise<string[]> {
+async function flawsInFile(restored: ReturningCluster): Promise<string[]> {
   const { value } = await restored.get("edition");
   if (value === undefined) return [];
   const bytes = await (await restored.files.read("edition")).bytes();

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions, Status } from "../../../runtime/client.js";
 import { writeBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { restore } from "../../../runtime/engines/cluster/maintenance/backup/restore.js";
@@ -36,7 +36,7 @@ export async function* backupRounds(rounds: number, options: OpenOptions): Async
   }
 }
 
-async function backedUp(place: string, cluster: Cluster, load: BackupLoad): Promise<Round> {
+async function backedUp(place: string, cluster: ReturningCluster, load: BackupLoad): Promise<Round> {
   const { acknowledged } = load;
   const killer = new Killer(cluster, await cluster.status());
   try {
@@ -62,7 +62,7 @@ class Killer {
   #goesOn = true;
   readonly #done: Promise<void>;
 
-  constructor(cluster: Cluster, status: Status) {
+  constructor(cluster: ReturningCluster, status: Status) {
     this.#done = this.#kill(cluster, status);
   }
 
@@ -71,7 +71,7 @@ class Killer {
     return this.#done;
   }
 
-  async #kill(cluster: Cluster, { nodes }: Status): Promise<void> {
+  async #kill(cluster: ReturningCluster, { nodes }: Status): Promise<void> {
     while (this.#goesOn && this.kills < KILLS_MOST) {
       const node = nodes[this.kills % nodes.length]?.id ?? "";
       // It may be down still.

@@ -3,9 +3,9 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { settle } from "../../../cli/prove/torture/health.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { ReadOptions } from "../../../runtime/api/reads.js";
-import type { Store, StoreTransaction } from "../../../runtime/api/store.js";
+import type { ReturningStore, StoreTransaction } from "../../../runtime/api/store.js";
 import type { FunctionEnd } from "../../../runtime/api/transactions.js";
 import { sha256 } from "../../../runtime/encoding/file-contents.js";
 import { contentsFolder, stagedFolder } from "../../../storage/contents/contents.js";
@@ -32,7 +32,7 @@ export function bytesOf(path: string, version: number): Buffer {
 
 /** Goes on with a story from a version on, until `goesOn` says no more. */
 export async function tell(
-  cluster: Store,
+  cluster: ReturningStore,
   {
     story,
     from,
@@ -74,14 +74,14 @@ async function turn(t: StoreTransaction, version: number): Promise<void> {
 }
 
 /** Which version each story has come to, by its key. */
-export async function versions(cluster: Store, replica?: string): Promise<Record<Story, number>> {
+export async function versions(cluster: ReturningStore, replica?: string): Promise<Record<Story, number>> {
   const entries = await Promise.all(STORIES.map((key) => cluster.get(key, at(replica))));
   const [site = 0, turn = 0] = entries.map(({ value }) => (value as { version: number } | undefined)?.version ?? 0);
   return { site, turn };
 }
 
 /** Checks a cluster that nobody writes to. Each string of the answer is a broken promise. */
-export async function fileViolations(cluster: Cluster, data: string): Promise<string[]> {
+export async function fileViolations(cluster: ReturningCluster, data: string): Promise<string[]> {
   const unsettled = await settle(cluster);
   if (unsettled) return [unsettled];
   const { nodes } = await cluster.status();
@@ -93,7 +93,7 @@ export async function fileViolations(cluster: Cluster, data: string): Promise<st
 }
 
 /** The same for a database or etcd, which have no replicas to compare. */
-export async function storedViolations(store: Store): Promise<string[]> {
+export async function storedViolations(store: ReturningStore): Promise<string[]> {
   // A commit of the killed process may still be in flight. Rewriting the keys waits for its locks.
   const settled = await store.transaction(async (t) => {
     for (const { key, value } of await t.read(STORIES)) t.put(key, value ?? null);
@@ -109,7 +109,7 @@ export async function storedViolations(store: Store): Promise<string[]> {
   return [...found, ...[...expected.keys()].map((path) => `${path} is missing`)];
 }
 
-async function violationsAt(cluster: Cluster, data: string, replica: string): Promise<string[]> {
+async function violationsAt(cluster: ReturningCluster, data: string, replica: string): Promise<string[]> {
   const expected = await expectedAt(cluster, replica);
   const { files } = await cluster.files.list({ limit: 10_000 }, at(replica));
   const found: string[] = [];
@@ -128,7 +128,7 @@ async function violationsAt(cluster: Cluster, data: string, replica: string): Pr
 }
 
 /** What there must be, by what the keys say. */
-async function expectedAt(cluster: Store, replica?: string): Promise<Map<string, Buffer>> {
+async function expectedAt(cluster: ReturningStore, replica?: string): Promise<Map<string, Buffer>> {
   const [site, turn] = await cluster.read(["site", "turn"], at(replica));
   const expected = new Map<string, Buffer>();
   const put = (path: string, version: number) => expected.set(path, bytesOf(path, version));
@@ -159,7 +159,11 @@ function onDisk(node: string, expected: readonly Buffer[]): string[] {
 }
 
 /** A few are read as anybody would. */
-async function unread(cluster: Cluster, replica: string, expected: ReadonlyMap<string, Buffer>): Promise<string[]> {
+async function unread(
+  cluster: ReturningCluster,
+  replica: string,
+  expected: ReadonlyMap<string, Buffer>,
+): Promise<string[]> {
   const found: string[] = [];
   for (const [path, bytes] of [...expected].filter((_, index) => index % 7 === 0)) {
     const reading = await cluster.files.read(path, at(replica));

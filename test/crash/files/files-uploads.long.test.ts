@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SmallDisk } from "../../../cli/prove/torture/disk.js";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../runtime/api/operations.js";
 import { contentsFolder, stagedFolder } from "../../../storage/contents/contents.js";
 import { defaultDeadlines, serve } from "../../fixture.js";
@@ -28,7 +28,7 @@ async function started(t: Test, data = temporaryFolder(t)) {
   return { data, cluster, staged, kept };
 }
 
-async function bytesOf({ files }: Cluster, path: string): Promise<Buffer> {
+async function bytesOf({ files }: ReturningCluster, path: string): Promise<Buffer> {
   return Buffer.from(await (await files.read(path)).bytes());
 }
 

@@ -4,7 +4,7 @@ import type { ProtocolName } from "../../../actors/transaction.js";
 import { settle } from "../../../cli/prove/torture/health.js";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { readStores, storeViolations } from "../../../cli/prove/torture/stores.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Operation } from "../../../runtime/api/operations.js";
 import { defaultDeadlines } from "../../fixture.js";
 
@@ -56,7 +56,7 @@ export async function realCells(data: string, tell: (cell: RealCell) => void, ca
 type Strike = Pick<RealCell, "protocol" | "node" | "at" | "turn">;
 
 /** How a transaction ended in whose n-th turn the node was killed. Undefined when it has no such turn. */
-async function struck(cluster: Cluster, strike: Strike): Promise<RealCell | undefined> {
+async function struck(cluster: ReturningCluster, strike: Strike): Promise<RealCell | undefined> {
   const { protocol, node, at, turn } = strike;
   const txn = `${protocol}-${node}-${at}-${turn}`;
   const operations: Operation[] = [
@@ -91,7 +91,7 @@ async function struck(cluster: Cluster, strike: Strike): Promise<RealCell | unde
 }
 
 /** Looks until the node is down; some time after the answer it will not die any more. */
-async function goesDown(cluster: Cluster, node: string, answered: () => boolean): Promise<boolean> {
+async function goesDown(cluster: ReturningCluster, node: string, answered: () => boolean): Promise<boolean> {
   for (let looks = 0; looks < LOOKS_MOST; ) {
     if (nodeOf(await cluster.status(), node).state === "held") return true;
     if (answered()) looks += 1;
@@ -100,7 +100,7 @@ async function goesDown(cluster: Cluster, node: string, answered: () => boolean)
   return false;
 }
 
-async function rightEverywhere(cluster: Cluster, txn: string, count: number): Promise<void> {
+async function rightEverywhere(cluster: ReturningCluster, txn: string, count: number): Promise<void> {
   const replicas = (await cluster.status()).nodes.filter(({ role }) => role !== "coordinator");
   for (const { id } of replicas) {
     const { value } = await cluster.get("b", { replica: id });

@@ -5,7 +5,7 @@
 
 import { join } from "node:path";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 import { runAyes, startAyes } from "../../cli/ayes.js";
 import { freePorts } from "../../contract/ports.js";
 import { connect, settled } from "../../fixture.js";
@@ -17,7 +17,7 @@ import { contains, type Test, t } from "../../tap.js";
 
 const skip = skipOnWindows("SIGKILL");
 
-async function ordersOf(app: Cluster) {
+async function ordersOf(app: ReturningCluster) {
   await settled(app);
   return Promise.all(["n1", "n2"].map(async (replica) => (await app.get("order", { replica })).value));
 }

@@ -6,7 +6,7 @@
 import { renameSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster, CrashPoint, TransactOptions } from "../../../runtime/client.js";
+import type { CrashPoint, ReturningCluster, TransactOptions } from "../../../runtime/client.js";
 import { connect, settled } from "../../fixture.js";
 import type { ServerProcess } from "../../servers/server-process.js";
 import type { Test } from "../../tap.js";
@@ -48,7 +48,7 @@ export class Trial {
   readonly #books: Book[] = Array.from({ length: CLIENTS }, () => ({ committed: 0, aborted: 0, unknown: 0 }));
   /** Why the writes during the outage have failed. */
   readonly #reasons = new Set<string>();
-  #app!: Cluster;
+  #app!: ReturningCluster;
   #nodes: string[] = [];
   #visits = 0;
   #isOver = false;

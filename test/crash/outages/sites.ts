@@ -2,7 +2,7 @@
 
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Cluster } from "../../../runtime/client.js";
+import type { ReturningCluster } from "../../../runtime/client.js";
 import { startAyes } from "../../cli/ayes.js";
 import { freePorts } from "../../contract/ports.js";
 import { Processes } from "../../machines/advice/processes.js";
@@ -14,12 +14,12 @@ export type Site = {
   /** Kills every process, so that unflushed records and messages in flight are lost. */
   kill(): Promise<void>;
   /** Notes the processes of the nodes, which a frozen node could not report later. */
-  survey(app: Cluster): Promise<void>;
+  survey(app: ReturningCluster): Promise<void>;
   pids(): number[];
   freeze(node: string): Promise<void>;
   thaw(node: string): void;
-  crash(app: Cluster, node: string): Promise<unknown>;
-  restart(app: Cluster, node: string): Promise<unknown>;
+  crash(app: ReturningCluster, node: string): Promise<unknown>;
+  restart(app: ReturningCluster, node: string): Promise<unknown>;
   diskOf(node: string): string;
 };
 

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { PATIENCE_MS } from "../../../cli/terminal/polling.js";
-import { AyesError, type Cluster, type Stores, type Transaction } from "../../../runtime/client.js";
+import { AyesError, type ReturningCluster, type Stores, type Transaction } from "../../../runtime/client.js";
 import { isEtcd } from "../../../runtime/network/etcd/address.js";
 import { defaultDeadlines } from "../../fixture.js";
 import { report } from "../kill-loop.js";
@@ -81,7 +81,7 @@ async function patiently<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-async function openCluster(): Promise<Cluster | undefined> {
+async function openCluster(): Promise<ReturningCluster | undefined> {
   if (place === undefined) return undefined;
   if ("url" in place) return defaultDeadlines.connect(place.url, { stores });
   const { data, folder } = place;

@@ -5,7 +5,7 @@ import { mkdirSync, renameSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { readShape } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { runAyes, startAyes } from "../../cli/ayes.js";
 import { pageAfter } from "../../cli/diagram/first-page.js";
@@ -63,7 +63,7 @@ async function deploy(t: Test, host: Host, needsDisk: boolean) {
 }
 
 type Site = Awaited<ReturnType<typeof deploy>>;
-type Failure = { name: string; reason: RegExp; strike(site: Site, cluster: Cluster): Promise<unknown> };
+type Failure = { name: string; reason: RegExp; strike(site: Site, cluster: ReturningCluster): Promise<unknown> };
 
 const FAILURES: Failure[] = [
   {
@@ -94,7 +94,7 @@ const FAILURES: Failure[] = [
 ];
 
 /** The advice of the status. Its first command is the one to run. */
-async function diagnosisAt(cluster: Cluster, reason: RegExp): Promise<string> {
+async function diagnosisAt(cluster: ReturningCluster, reason: RegExp): Promise<string> {
   let command: string | undefined;
   await until("the status names the cause", async () => {
     const node = nodeOf(await cluster.status(), "n2");

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
 import { runAyes, startAyes } from "../../cli/ayes.js";
 import { pageAfter } from "../../cli/diagram/first-page.js";
@@ -34,7 +34,7 @@ async function deploy(t: Test, folder: string, words: string[], environment: Rec
   return { server, cluster, ayes, url, token };
 }
 
-function becomes(cluster: Cluster, node: string, state: string): Promise<NodeStatus> {
+function becomes(cluster: ReturningCluster, node: string, state: string): Promise<NodeStatus> {
   return poll(
     async () => nodeOf(await cluster.status(), node),
     (found) => found.state === state,

@@ -1,7 +1,7 @@
 /** Clients that write at a calm pace through every failure, and a check of all that they were told. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { ScanPage, ScanQuery } from "../../../runtime/api/reads.js";
 import { handled } from "../../../runtime/async/handled-promises.js";
 import { GENEROUS } from "../../fixture.js";
@@ -20,7 +20,7 @@ export class Ledger {
   readonly #done: Promise<unknown>;
   #isStopped = false;
 
-  constructor(cluster: Cluster, onTold: (told: Told) => void = () => undefined) {
+  constructor(cluster: ReturningCluster, onTold: (told: Told) => void = () => undefined) {
     const writers = CLIENTS.map(async (options, client) => {
       for (let round = 0; !this.#isStopped; round += 1) {
         const key = `entries/${client}-${round}`;
@@ -45,7 +45,7 @@ export class Ledger {
     await this.#done;
   }
 
-  async #read(cluster: Cluster): Promise<void> {
+  async #read(cluster: ReturningCluster): Promise<void> {
     for (; !this.#isStopped; await sleep(PAUSE_MS)) {
       const least = this.committed;
       const read = await cluster.get("total", { deadlineMs: 2000 }).catch(() => undefined);
@@ -55,7 +55,7 @@ export class Ledger {
 }
 
 /** Checks each replica: it has every acknowledged write, no aborted write, no half transaction, and what the others have. */
-export async function violationsOf(cluster: Cluster, told: readonly Told[]): Promise<string[]> {
+export async function violationsOf(cluster: ReturningCluster, told: readonly Told[]): Promise<string[]> {
   const violations: string[] = [];
   const contents = new Set<string>();
   for (const { id: replica, role } of (await cluster.status()).nodes) {

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../../../cli/prove/simulation/random.js";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import type { LogEntry } from "../../../runtime/api/log.js";
 import { open } from "../../fixture.js";
@@ -75,7 +75,7 @@ function harm(data: string, older: string, { replicas, damaged, damage, outdated
   }
 }
 
-async function unreadableFiles(cluster: Cluster): Promise<number[]> {
+async function unreadableFiles(cluster: ReturningCluster): Promise<number[]> {
   const read = (index: number) =>
     cluster.files.read(`file-${index}`, { read: "committed" }).then((file) => file.bytes());
   const found = await Promise.all(FILES.map((_, index) => read(index).catch(() => undefined)));
@@ -83,7 +83,11 @@ async function unreadableFiles(cluster: Cluster): Promise<number[]> {
 }
 
 /** Runs the command of the plan once, and returns the code of its refusal. */
-async function attempt(cluster: Cluster, { command, damaged }: Plan, log: readonly LogEntry[]): Promise<unknown> {
+async function attempt(
+  cluster: ReturningCluster,
+  { command, damaged }: Plan,
+  log: readonly LogEntry[],
+): Promise<unknown> {
   if (command !== "autoRepair") {
     const done: Promise<unknown> = command === "repair" ? cluster.repair(damaged) : cluster.nodes.replace(damaged);
     return done.then(
@@ -97,7 +101,7 @@ async function attempt(cluster: Cluster, { command, damaged }: Plan, log: readon
 }
 
 /** Repairs every replica that was given up, and uses `force` only where an error advises it. Returns whether it was needed. */
-async function followAdvice(cluster: Cluster): Promise<boolean> {
+async function followAdvice(cluster: ReturningCluster): Promise<boolean> {
   let wasForced = false;
   let round = 0;
   await until("all nodes are up", async () => {

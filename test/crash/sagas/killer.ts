@@ -6,7 +6,7 @@ import { CALL_DEADLINE_MS, POINTS, type Point } from "../../../cli/commands/demo
 import { audit, Fleet, hasEnded } from "../../../cli/commands/demo/saga/fleet.js";
 import { type Behaviour, type Payments, startPayments } from "../../../cli/commands/demo/saga/payments.js";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Store } from "../../../runtime/client.js";
+import type { ReturningStore } from "../../../runtime/client.js";
 import { nextRandom } from "../../random.js";
 import { reached, unlessUnavailable } from "./place.js";
 import { query, type Way } from "./ways.js";
@@ -33,7 +33,7 @@ async function surely<T>(call: () => Promise<T>): Promise<T> {
   return (await reached(async () => ({ value: await call() }))).value;
 }
 
-async function runOrder(app: Store, { order, fate }: Plan): Promise<void> {
+async function runOrder(app: ReturningStore, { order, fate }: Plan): Promise<void> {
   const checkout = app.queue("checkout");
   const send = () => checkout.send({ order }, { id: order }).then(({ outcome }) => outcome, unlessUnavailable);
   await until(`order ${order} is sent`, async () => (await send()) === "committed", PATIENCE_MS);
@@ -45,7 +45,13 @@ async function runOrder(app: Store, { order, fate }: Plan): Promise<void> {
   }
 }
 
-async function check(way: Way, app: Store, payments: Payments, plans: readonly Plan[], tally: Tally): Promise<void> {
+async function check(
+  way: Way,
+  app: ReturningStore,
+  payments: Payments,
+  plans: readonly Plan[],
+  tally: Tally,
+): Promise<void> {
   for (const { order, fate } of plans) {
     const seen = await surely(() => audit(app, payments, order));
     if (seen.verdict === (fate === "ok" ? "whole" : "undone")) tally[seen.verdict] += 1;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
 import { Client, Pool, type PoolConfig } from "pg";
-import { postgres, type Store } from "../../../runtime/client.js";
+import { postgres, type ReturningStore } from "../../../runtime/client.js";
 import { freePorts } from "../../contract/ports.js";
 import { defaultDeadlines } from "../../fixture.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
@@ -12,7 +12,7 @@ import { PostgresServer } from "../../servers/postgres-server.js";
 import { connectTo, type Place } from "./place.js";
 
 /** `observe` opens a store over the same keys and jobs as those of the processes. */
-export type Way = { place: Place; observe(): Promise<Store>; close(): Promise<void> };
+export type Way = { place: Place; observe(): Promise<ReturningStore>; close(): Promise<void> };
 
 export async function query(database: PoolConfig, text: string): Promise<Record<string, unknown>[]> {
   const client = new Client(database);

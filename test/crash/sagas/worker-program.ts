@@ -1,7 +1,7 @@
 /** A worker of the sagas' kill loop. Each effect is a counter among the keys, and a row in each database. */
 
 import { count, workCheckouts } from "../../../cli/commands/demo/saga/checkout.js";
-import type { Store } from "../../../runtime/client.js";
+import type { ReturningStore } from "../../../runtime/client.js";
 import { defaultDeadlines, serve } from "../../fixture.js";
 import { connectTo, type Place, reached } from "./place.js";
 
@@ -17,7 +17,7 @@ async function opened({ url, data }: Place): Promise<unknown> {
   return cluster;
 }
 
-workCheckouts((await opened(place)) as Store, paymentsUrl, async (t, order, effect) => {
+workCheckouts((await opened(place)) as ReturningStore, paymentsUrl, async (t, order, effect) => {
   count(t, order, effect);
   for (const name of Object.keys(stores)) {
     const db: { query(text: string, values: string[]): unknown } = await t.join(name as never);

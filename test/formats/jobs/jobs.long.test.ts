@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join as joinPath } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { disk, type Store, sqlite } from "../../../runtime/client.js";
+import { disk, type ReturningStore, sqlite } from "../../../runtime/client.js";
 import { join, open } from "../../fixture.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
@@ -16,7 +16,12 @@ import { expectSagas } from "./sagas.js";
 import { expectUploads } from "./uploads.js";
 import "../../runtime/jobs/warnings.js";
 
-async function expectAll(t: Test, app: Store, { version, medium, features }: Fixture, home = ""): Promise<void> {
+async function expectAll(
+  t: Test,
+  app: ReturningStore,
+  { version, medium, features }: Fixture,
+  home = "",
+): Promise<void> {
   await expectJobs(t, app);
   if (features.includes("sagas")) await expectSagas(t, app, features.includes("strict"));
   if (!features.includes("uploads")) return;

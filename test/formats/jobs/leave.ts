@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Pool } from "pg";
 import type * as current from "../../../runtime/client.js";
+import type { Library } from "../../fixture.js";
 import { generous } from "../../fixture.js";
 import { openSqlite } from "../../servers/sqlite-file.js";
 import type { Fixture } from "./fixtures.js";
@@ -17,9 +18,9 @@ export type Order = Fixture & { library: string; folder: string; url: string | u
 Error.stackTraceLimit = 0;
 
 const { library, medium, features, folder, url }: Order = JSON.parse(process.argv[2] ?? "");
-const release: typeof current = await import(pathToFileURL(library).href);
+const release: Library = await import(pathToFileURL(library).href);
 
-async function start(): Promise<current.Store> {
+async function start(): Promise<current.ReturningStore> {
   if (medium === "cluster") return release.open({ data: join(folder, "data"), replicas: 1 });
   if (medium === "sqlite") return release.join({ db: release.sqlite(() => openSqlite(join(folder, "app.db"))) });
   const joinAs = (user: string) =>

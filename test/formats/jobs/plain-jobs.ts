@@ -1,7 +1,7 @@
 /** Jobs in every state, and a schedule. `leaveJobs` uses only calls that all releases have. Do not change what it stores. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import type { Store, WorkOptions } from "../../../runtime/client.js";
+import type { ReturningStore, WorkOptions } from "../../../runtime/client.js";
 import type { Test } from "../../tap.js";
 
 export const HOUR_MS = 3_600_000;
@@ -11,7 +11,7 @@ const LARGE = "large ".repeat(400);
 type Ids = Record<string, string>;
 
 /** Has each waiting job of the queue fail once. */
-async function failOnce(old: Store, count: number, options: object): Promise<void> {
+async function failOnce(old: ReturningStore, count: number, options: object): Promise<void> {
   let failures = 0;
   const fail = (): never => {
     failures += 1;
@@ -23,7 +23,7 @@ async function failOnce(old: Store, count: number, options: object): Promise<voi
 }
 
 /** Two handlers are still running when this resolves. */
-export async function leaveJobs(old: Store): Promise<void> {
+export async function leaveJobs(old: ReturningStore): Promise<void> {
   const ids: Ids = {};
   const send = async (queue: string, data: string, options = {}): Promise<void> => {
     const sent = await old.send(queue, data, options);
@@ -55,7 +55,7 @@ export async function leaveJobs(old: Store): Promise<void> {
 }
 
 /** Reads and changes the jobs before any worker has started. */
-async function expectStored(t: Test, app: Store, ids: Ids): Promise<void> {
+async function expectStored(t: Test, app: ReturningStore, ids: Ids): Promise<void> {
   const queue = app.queue<string>("stored");
   const get = (name: string) => queue.get(ids[name] ?? "");
   t.match(await queue.counts(), { waiting: 10, failed: 2, running: 0 });
@@ -77,7 +77,7 @@ async function expectStored(t: Test, app: Store, ids: Ids): Promise<void> {
   await queue.send("g5", { group: "g" });
 }
 
-async function expectRuns(t: Test, app: Store, ids: Ids): Promise<void> {
+async function expectRuns(t: Test, app: ReturningStore, ids: Ids): Promise<void> {
   const queue = app.queue<string>("stored");
   const seen: string[] = [];
   const drain = () => queue.drain(({ data }) => void seen.push(data.split(" ")[0] ?? ""), { concurrency: 1 });
@@ -90,7 +90,7 @@ async function expectRuns(t: Test, app: Store, ids: Ids): Promise<void> {
   t.match(await queue.counts(), { waiting: 0, running: 0, failed: 1, done: 10 });
 }
 
-async function expectRescue(t: Test, app: Store, ids: Ids): Promise<void> {
+async function expectRescue(t: Test, app: ReturningStore, ids: Ids): Promise<void> {
   const queue = app.queue<string>("running");
   t.match(await queue.counts(), { running: 2, waiting: 1 });
   await queue.send("h3", { group: "h", id: "h3" });
@@ -104,7 +104,7 @@ async function expectRescue(t: Test, app: Store, ids: Ids): Promise<void> {
   t.equal(seen.length, 4, "each job of the dead worker has run once more");
 }
 
-async function expectSchedule(t: Test, app: Store): Promise<void> {
+async function expectSchedule(t: Test, app: ReturningStore): Promise<void> {
   const queue = app.queue("yearly");
   const fired: unknown[] = [];
   await using _ = queue.work(({ id, data }) => void fired.push([new Date(id).toISOString(), data]));
@@ -115,7 +115,7 @@ async function expectSchedule(t: Test, app: Store): Promise<void> {
   t.match(await queue.counts(), { waiting: 0, running: 0, failed: 0 });
 }
 
-export async function expectJobs(t: Test, app: Store): Promise<void> {
+export async function expectJobs(t: Test, app: ReturningStore): Promise<void> {
   const ids = (await app.get<Ids>("ids")).value ?? {};
   await expectStored(t, app, ids);
   await expectRuns(t, app, ids);

@@ -1,7 +1,7 @@
 /** Sagas in flight. The same handlers run in the release and in this checkout. Do not change what they store. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import type { Job, Store, StoreTransaction } from "../../../runtime/client.js";
+import type { Job, ReturningStore, StoreTransaction } from "../../../runtime/client.js";
 import type { Test } from "../../tap.js";
 import { HOUR_MS } from "./plain-jobs.js";
 
@@ -26,10 +26,10 @@ function count(t: StoreTransaction, effect: string): void {
 
 /** Until the upgrade, a job whose data end with `!` fails, and a job whose data end with `?` is postponed. */
 class Shop {
-  readonly #app: Store;
+  readonly #app: ReturningStore;
   readonly #isUpgraded: boolean;
 
-  constructor(app: Store, isUpgraded: boolean) {
+  constructor(app: ReturningStore, isUpgraded: boolean) {
     this.#app = app;
     this.#isUpgraded = isUpgraded;
   }
@@ -95,7 +95,7 @@ async function saga(job: Job<string>): Promise<unknown> {
 }
 
 /** A call is still running when this resolves. */
-export async function leaveSagas(old: Store, isStrict: boolean): Promise<void> {
+export async function leaveSagas(old: ReturningStore, isStrict: boolean): Promise<void> {
   for (const id of Object.keys(EFFECTS)) await old.queue("roots").send(id, { id });
   if (isStrict) await old.queue("strict").send("wallet", { id: "strict" });
   await new Shop(old, false).drain("roots", "parts", "undos", ...(isStrict ? ["strict"] : []));
@@ -106,11 +106,11 @@ export async function leaveSagas(old: Store, isStrict: boolean): Promise<void> {
 }
 
 /** The process must end right after this call, so that it cannot stop the children. */
-export async function leaveOrphans(old: Store): Promise<void> {
+export async function leaveOrphans(old: ReturningStore): Promise<void> {
   await old.transaction((t) => t.cancel("roots", "orphans"));
 }
 
-export async function expectSagas(t: Test, app: Store, isStrict: boolean): Promise<void> {
+export async function expectSagas(t: Test, app: ReturningStore, isStrict: boolean): Promise<void> {
   const [roots, shop] = [app.queue("roots"), new Shop(app, true)];
   t.match(await roots.get("compensating"), { state: "failed", compensation: "running" });
   t.match(await roots.get("waiting"), { state: "waiting", waitingFor: [{ kind: "wait", name: "answer" }] });

@@ -1,7 +1,7 @@
 /** Pending deletions of uploads. Do not change what `leaveUploads` stores. */
 
 import { readdirSync } from "node:fs";
-import type { Store, Uploads } from "../../../runtime/client.js";
+import type { ReturningStore, Uploads } from "../../../runtime/client.js";
 import type { Test } from "../../tap.js";
 import { HOUR_MS } from "./plain-jobs.js";
 
@@ -19,7 +19,7 @@ export async function leaveUploads(uploads: Uploads): Promise<void> {
 /** `isCopy` is set if the release has stored a fingerprint that the unpacked database does not have. */
 export async function expectUploads(
   t: Test,
-  app: Store,
+  app: ReturningStore,
   { folder, open, isCopy }: { folder: string; open(): Uploads; isCopy: boolean },
 ): Promise<void> {
   const names = (): string[] => readdirSync(folder).flatMap((name) => /^(\w+)-/.exec(name)?.[1] ?? []);

@@ -2,12 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 
 const PAUSE_MS = 500;
 
 export class Application {
-  readonly cluster: Cluster;
+  readonly cluster: ReturningCluster;
   /** The numbers of the acknowledged writes. */
   readonly acknowledged: number[] = [];
   readonly #watched = new Set<unknown>();
@@ -17,7 +17,7 @@ export class Application {
   #begun = 0;
   #watchError: unknown;
 
-  constructor(cluster: Cluster, since: string) {
+  constructor(cluster: ReturningCluster, since: string) {
     this.cluster = cluster;
     this.#writer = this.#keepWriting();
     void this.#watch(since);
@@ -91,7 +91,11 @@ export class Application {
 }
 
 /** Those of the writes that a cluster, or one of its replicas, does not have. */
-export async function missingIn(cluster: Cluster, writes: readonly number[], replica?: string): Promise<number[]> {
+export async function missingIn(
+  cluster: ReturningCluster,
+  writes: readonly number[],
+  replica?: string,
+): Promise<number[]> {
   const found = new Set<unknown>();
   for await (const { value } of cluster.scanAll({ prefix: "write/" }, replica ? { replica } : {})) found.add(value);
   return writes.filter((number) => !found.has(number));

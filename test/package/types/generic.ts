@@ -8,16 +8,16 @@ import type {
   JobInfo,
   Json,
   Queue,
+  ReturningCluster,
+  ReturningStore,
   Storable,
   Store,
   StoreFunction,
   StoreFunctionOptions,
-  ThrowingCluster,
-  ThrowingStore,
   Value,
 } from "../../../runtime/client.js";
 
-declare const app: ThrowingStore;
+declare const app: Store;
 declare const job: Job;
 
 export const step = <T>(work: () => Promise<T>): Promise<T> => job.step("a", work);
@@ -66,14 +66,14 @@ export const once = <T>(id: string, work: StoreFunction<T>): Promise<T> => app.t
 export const explicit = (id: string): Promise<number> => app.transaction<number>(() => 1, { id });
 export const forward = <T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T> =>
   app.transaction(work, options);
-export const onEither = <T>(store: Store | Cluster, work: () => T): Promise<FunctionResult<T>> =>
+export const onEither = <T>(store: ReturningStore | ReturningCluster, work: () => T): Promise<FunctionResult<T>> =>
   store.transaction(work, { id: "1" });
-export const onEitherThrowing = (store: ThrowingStore | ThrowingCluster): Promise<number> => store.transaction(() => 1);
+export const onEitherThrowing = (store: Store | Cluster): Promise<number> => store.transaction(() => 1);
 export const mapWithOptions = (options?: StoreFunctionOptions): Promise<Map<string, number>> =>
   app.transaction(() => new Map<string, number>(), options);
-export const typedJob = (handler: JobHandler<string, ThrowingStore["transaction"]>) => app.work("a", handler);
+export const typedJob = (handler: JobHandler<string, Store["transaction"]>) => app.work("a", handler);
 export const bound = app.transaction.bind(app);
-export const decorated: Pick<ThrowingStore, "transaction"> = { transaction: forward };
+export const decorated: Pick<Store, "transaction"> = { transaction: forward };
 export const fakeCall: Job["call"] = async (_name, work) => work({ key: "1", signal: job.signal });
 
 declare const parsed: ReturnType<typeof JSON.parse>;
@@ -87,7 +87,7 @@ export const spread = async <T extends object>(work: () => T): Promise<T> => ({ 
 export const count = async <T>(work: () => T[]): Promise<T[]> => (await job.call("a", work)).filter((row) => row);
 export const withOwnOptions = <T, Options extends StoreFunctionOptions>(work: () => T, options: Options): Promise<T> =>
   app.transaction(work, options);
-export const passOn = (...given: Parameters<ThrowingStore["transaction"]>) => app.transaction(...given);
+export const passOn = (...given: Parameters<Store["transaction"]>) => app.transaction(...given);
 export const failing = <T>(work: never): Promise<T> => app.transaction(work);
 
 declare function fetchJson<T>(): Promise<T>;

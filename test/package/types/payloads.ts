@@ -1,6 +1,6 @@
 /** The types say what a stored payload is. This file is compiled, and never runs. */
 
-import type { Cluster, Job, Store, Stored, ThrowingCluster, ThrowingStore } from "../../../runtime/client.js";
+import type { Cluster, Job, ReturningCluster, ReturningStore, Store, Stored } from "../../../runtime/client.js";
 
 declare class Decimal {
   toFixed(): string;
@@ -13,9 +13,9 @@ declare class Order {
   parts: Order[];
   describe(): string;
 }
-declare const app: ThrowingStore;
-declare const cluster: ThrowingCluster;
-declare const either: Store | Cluster;
+declare const app: Store;
+declare const cluster: Cluster;
+declare const either: ReturningStore | ReturningCluster;
 declare const job: Job;
 const load = async () => new Order();
 

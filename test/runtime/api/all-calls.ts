@@ -1,12 +1,12 @@
 /** One call for each method that the package hands to a program: a method without one does not compile. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Collection, TransactionCollection } from "../../../runtime/api/collections.js";
 import type { FileReading } from "../../../runtime/api/files.js";
 import type { Value } from "../../../runtime/api/operations.js";
-import type { Queue } from "../../../runtime/api/queues.js";
 import type { Transaction } from "../../../runtime/api/transactions.js";
 import { attach, disk, type Uploads } from "../../../runtime/client.js";
+import type { ReturningQueue } from "../../fixture.js";
 
 /** `dir` is a folder to attach. */
 type Calls<Part> = {
@@ -34,7 +34,7 @@ const OF_UPLOADS: Calls<Uploads> = {
   sweep: (u) => u.sweep(),
 };
 
-const OF_CLUSTER: Omit<Calls<Cluster>, "close"> = {
+const OF_CLUSTER: Omit<Calls<ReturningCluster>, "close"> = {
   get: (c) => c.get("a"),
   read: (c) => c.read(["a", "b"]),
   scan: (c) => c.scan({ limit: 2 }),
@@ -102,7 +102,7 @@ const OF_CLUSTER: Omit<Calls<Cluster>, "close"> = {
   delay: (c) => c.delay("n1", "n2", 0),
 };
 
-const OF_FILES: Calls<Cluster["files"]> = {
+const OF_FILES: Calls<ReturningCluster["files"]> = {
   write: (files) => files.write("f", "text"),
   read: (files) => {
     const use = (reading: FileReading) => {
@@ -123,7 +123,7 @@ const OF_FILES: Calls<Cluster["files"]> = {
   release: (files) => files.release({ staged: "none", size: 1, digest: "" }),
 };
 
-const OF_TRAFFIC: Calls<Cluster["traffic"]> = {
+const OF_TRAFFIC: Calls<ReturningCluster["traffic"]> = {
   beginUpload: (traffic) => traffic.beginUpload({ size: Number.MAX_SAFE_INTEGER }),
   upload: (traffic) => traffic.upload("none", new Uint8Array(1)),
   endUpload: (traffic) => traffic.endUpload("none"),
@@ -133,27 +133,27 @@ const OF_TRAFFIC: Calls<Cluster["traffic"]> = {
   closeFile: (traffic) => traffic.closeFile("none"),
 };
 
-const OF_FOLDERS: Calls<Cluster["folders"]> = {
+const OF_FOLDERS: Calls<ReturningCluster["folders"]> = {
   attach: (folders, dir) => folders.attach("site", dir),
   list: (folders) => folders.list(),
   undo: (folders) => folders.undo("site"),
   detach: (folders) => folders.detach("none"),
 };
 
-const OF_TRACING: Calls<Cluster["tracing"]> = {
+const OF_TRACING: Calls<ReturningCluster["tracing"]> = {
   trace: (tracing) => tracing.trace("nobody's"),
   traces: (tracing) => tracing.traces(),
   observe: (tracing) => tracing.observe(() => undefined)(),
   record: (tracing) => tracing.record(() => undefined)(),
 };
 
-const OF_DOUBT: Calls<Cluster["doubt"]> = {
+const OF_DOUBT: Calls<ReturningCluster["doubt"]> = {
   list: (doubt) => doubt.list(),
   resolve: (doubt) => doubt.resolve("nobody's", "commit", { reason: "test" }),
   forget: (doubt) => doubt.forget("nobody's"),
 };
 
-const OF_DECISIONS: Calls<Cluster["decisions"]> = {
+const OF_DECISIONS: Calls<ReturningCluster["decisions"]> = {
   foresee: (decisions) => decisions.foresee([{ op: "put", key: "a", value: "1" }], { id: "nobody's" }),
   withdraw: (decisions) => decisions.withdraw("nobody's"),
   verdict: (decisions) => decisions.verdict("nobody's"),
@@ -165,19 +165,19 @@ const OF_DECISIONS: Calls<Cluster["decisions"]> = {
   tell: (decisions) => decisions.tell("nobody's", []),
 };
 
-const OF_TURNS: Calls<Cluster["turns"]> = {
+const OF_TURNS: Calls<ReturningCluster["turns"]> = {
   take: (turns) => turns.take("a", 10),
   reserve: (turns) => turns.reserve("nobody's"),
   end: (turns) => turns.end("nobody's"),
 };
 
-const OF_NODES: Calls<Cluster["nodes"]> = {
+const OF_NODES: Calls<ReturningCluster["nodes"]> = {
   add: (nodes) => nodes.add("n3"),
   remove: (nodes) => nodes.remove("n3"),
   replace: (nodes) => nodes.replace("n2"),
 };
 
-const OF_COLLECTION: Calls<Collection<Value>> = {
+const OF_COLLECTION: Calls<Collection<Value, Value, "return">> = {
   key: (orders) => orders.key(7),
   get: (orders) => orders.get(7),
   put: (orders) => orders.put(7, 1),
@@ -200,11 +200,11 @@ const OF_DRAFT: Calls<TransactionCollection<Value>> = {
   scanAll: (orders) => iterate(orders.scanAll()),
 };
 
-const OF_QUEUE: Calls<Queue> = {
+const OF_QUEUE: Calls<ReturningQueue> = {
   sendMany: (bills) => bills.sendMany([{ data: 1 }, { data: 2 }]),
-  trySend: (bills: Queue) => bills.trySend(1, { id: "a" }),
-  isPaused: (bills: Queue) => bills.isPaused(),
-  schedules: (bills: Queue) => bills.schedules(),
+  trySend: (bills: ReturningQueue) => bills.trySend(1, { id: "a" }),
+  isPaused: (bills: ReturningQueue) => bills.isPaused(),
+  schedules: (bills: ReturningQueue) => bills.schedules(),
   pause: (bills) => bills.pause(),
   resume: (bills) => bills.resume(),
   send: (bills) => bills.send(1, { id: "a" }),
@@ -279,7 +279,7 @@ function ofPart<Part>(part: Part, calls: Record<string, (part: Part, dir: string
 }
 
 /** Begins each call, and awaits none. */
-export function callsOf(given: Cluster | Transaction, dir: string): (() => void)[] {
+export function callsOf(given: ReturningCluster | Transaction, dir: string): (() => void)[] {
   if (!("traffic" in given)) {
     return [...ofPart(given, OF_TRANSACTION, dir), ...ofPart(given.files, OF_TRANSACTION_FILES, dir)];
   }

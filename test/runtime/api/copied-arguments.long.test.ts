@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDate, isUint8Array } from "node:util/types";
 import { until } from "../../../cli/terminal/polling.js";
-import { attach, type Cluster, disk, type Store, sqlite } from "../../../runtime/client.js";
+import { attach, disk, type ReturningCluster, type ReturningStore, sqlite } from "../../../runtime/client.js";
 import { isPlain } from "../../../runtime/support/json-shape.js";
 import { defaultDeadlines, GENEROUS } from "../../fixture.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
@@ -62,7 +62,7 @@ async function run(prefix: string, part: Untyped, rows: object): Promise<void> {
   }
 }
 
-async function ofStore(t: Test, app: Store): Promise<void> {
+async function ofStore(t: Test, app: ReturningStore): Promise<void> {
   const [folder, staged] = [temporaryFolder(t), await app.files.stage("text")];
   const storage = disk(folder);
   const { files, doubt } = table.ofParts(staged);
@@ -90,7 +90,7 @@ async function ofStore(t: Test, app: Store): Promise<void> {
   );
 }
 
-async function ofSaga(t: Test, app: Store): Promise<void> {
+async function ofSaga(t: Test, app: ReturningStore): Promise<void> {
   const [sagas, seen] = [app.queue("sagas"), { children: [] as unknown[], undone: [] as unknown[] }];
   const worker = app.work("children", ({ data }) => void seen.children.push(data));
   await sagas.send(null, { id: "saga" });
@@ -132,7 +132,7 @@ everywhere(
 t.test("the calls of a cluster, and those that open a store", { skip: NO_SQLITE }, async (t) => {
   const { programs, url, close } = await inCluster();
   t.teardown(close);
-  const [embedded, folder] = [programs[0] as Cluster, temporaryFolder(t)];
+  const [embedded, folder] = [programs[0] as ReturningCluster, temporaryFolder(t)];
   await ofStore(t, embedded);
   for (const cluster of programs) {
     const { files: _, doubt: __, ...parts } = table.ofParts({});

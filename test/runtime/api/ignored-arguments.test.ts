@@ -1,18 +1,14 @@
-/** A deletion refuses a filter that it does not understand. Any other argument that has no effect gets a warning. */
+/** A deletion refuses a filter that it does not understand. So does any call with an argument that would have no effect. */
 
 import { EventEmitter } from "node:events";
 import { statSync } from "node:fs";
 import { Readable } from "node:stream";
 import { compileFunction } from "node:vm";
 import { open } from "../../fixture.js";
-import { t } from "../../tap.js";
+import { contains, t } from "../../tap.js";
 
 /** These programs are JavaScript, where no compiler finds the mistake. */
 type Untyped = ReturnType<typeof JSON.parse>;
-
-const warnings: string[] = [];
-process.removeAllListeners("warning");
-process.emitWarning = (warning) => void warnings.push(String(warning));
 
 const app: Untyped = await open({ temporary: true, replicas: 1, aborts: "throw" });
 t.teardown(() => app.close());
@@ -78,92 +74,92 @@ t.test("a filter in place of the options changes nothing", async (t) => {
   t.equal(await mails.cancelAll({}, "the customer has left"), 1);
 });
 
-t.test("an ignored argument gets a warning", async (t) => {
-  warnings.length = 0;
-  await app.put("code", 1, 500);
-  await app.put("code", 1, 600);
-  await sessions.put("ann/1", 1, new Date());
-  await app.del("code", true);
-  await app.transaction(async (t: Untyped) => {
-    t.put("code", 2, 500);
-    t.put("other", 2, false);
-    await t.collection("sessions").update("ann/1", () => 2, { ttlMs: 500 });
-  });
-  await app.files.write("note", "text", 0o600);
-  t.same(warnings, [
-    "put: the options must be an object, not a number",
-    "put: the options must be an object, not an instance of Date",
-    "del: the options must be an object, not a boolean",
-    "t.put: the options must be an object, not a number",
-    "t.collection().update: unknown option ttlMs (this call has no options, and ignores it)",
-    "files.write: the options must be an object, not a number",
-  ]);
+const refusal = (message: string) => ({ code: "invalid", message: contains(message) });
+const inFunction = (work: (t: Untyped) => unknown) => app.transaction(work);
+
+t.test("options that are no object are refused, and nothing is written", async (t) => {
+  await app.put("code", 0);
+  const calls: [string, Promise<unknown>][] = [
+    ["put: the options must be an object, not a number", app.put("code", 1, 500)],
+    ["put: the options must be an object, not an instance of Date", sessions.put("eve/1", 1, new Date())],
+    ["del: the options must be an object, not a boolean", app.del("code", true)],
+    ["del: the options must be an object, not a number", app.del("code", 1)],
+    ["t.put: the options must be an object, not a number", inFunction((t) => t.put("code", 2, 500))],
+    ["files.write: the options must be an object, not a number", app.files.write("secret", "text", 0o600)],
+  ];
+  await Promise.all(calls.map(([message, call]) => t.rejects(call, refusal(message))));
+  t.match(await app.read(["code", "sessions/eve/1"]), [{ value: 0 }, { value: undefined }]);
+  await t.rejects(app.files.stat("secret"), { code: "not-found" });
+  await inFunction((t) => t.put("other", 2, false));
 });
 
-t.test("a surplus argument gets a warning with the form of the call", async (t) => {
-  warnings.length = 0;
+t.test("a surplus argument is refused with the form of the call", async (t) => {
   const reports = app.queue("reports");
-  await app.schedule("nightly", "0 6 * * *", {}, { timeZone: "Asia/Tokyo" });
-  await sessions.get("ann/1", undefined, null, "linearizable");
-  await app.files.stat("note", {}, true);
-  await reports.get("monday", 5000);
-  await reports.send(1);
-  await reports.drain((job: Untyped) => job.progress(1, 10));
-  await app.transaction(async (t: Untyped) => {
-    await t.get("code", { read: "committed" });
-    t.collection("sessions").del("ann/1", { existed: true });
-    await t.files.exists("note", "other");
-  });
-  t.same(
-    warnings.map((says) =>
-      /^argument (\d) of this call is ignored, because its form is (.*)/.exec(says)?.slice(1).join(" "),
-    ),
-    [
-      "4 app.schedule(queue, pattern, options)",
-      "4 collection.get(id, options)",
-      "3 files.stat(path, options)",
-      "2 queue.get(id)",
-      "2 job.progress(value)",
-      "2 t.get(key)",
-      "2 t.collection().del(id)",
-      "2 t.files.exists(path)",
-    ],
+  const calls: Record<string, Promise<unknown>> = {
+    "4 app.schedule(queue, pattern, options)": app.schedule("nightly", "0 6 * * *", {}, { timeZone: "Asia/Tokyo" }),
+    "4 collection.get(id, options)": sessions.get("ann/1", undefined, null, "linearizable"),
+    "3 files.stat(path, options)": app.files.stat("note", {}, true),
+    "2 queue.get(id)": reports.get("monday", 5000),
+    "2 t.get(key)": inFunction((t) => t.get("code", { read: "committed" })),
+    "2 t.collection().del(id)": inFunction((t) => void t.collection("sessions").del("ann/1", { existed: true })),
+    "2 t.files.exists(path)": inFunction((t) => t.files.exists("note", "other")),
+  };
+  await Promise.all(
+    Object.entries(calls).map(([form, call]) => t.rejects(call, refusal(form.replace(" ", " is one too many for ")))),
   );
+  t.same(await app.queue("nightly").schedules(), []);
+  t.throws(() => sessions.key("ann", "1"), refusal("collection.key(id)"), "a call without a promise throws");
+  await reports.send(1);
+  await reports.drain((job: Untyped) => t.rejects(job.progress(1, 10), refusal("job.progress(value)")));
 });
 
-t.test("a call that is passed to map or forEach gets no warning", async (t) => {
-  warnings.length = 0;
-  t.same(
-    IDS.map(sessions.key),
-    IDS.map((id) => `sessions/${id}`),
-  );
-  Array.from(IDS, sessions.key);
+t.test("a call can be passed to map or forEach", async (t) => {
+  const keys = IDS.map((id) => `sessions/${id}`);
+  t.same(IDS.map(sessions.key), keys);
+  t.same(Array.from(IDS, sessions.key), keys);
   new Set(IDS).forEach(sessions.key);
   new Map([["first", "ann/1"]]).forEach(sessions.key);
   new Uint8Array(2).forEach(sessions.key);
   new URLSearchParams({ first: "ann/1" }).forEach(sessions.key);
   // lodash's mapValues and forEach call it like this for an object.
   sessions.key("ann/1", "first", { first: "ann/1" });
-  await Readable.from(IDS).map(sessions.key).toArray();
-  await Readable.from(IDS).forEach(sessions.key);
-  await app.transaction((t: Untyped) => Promise.all([["a"], ["b"]].map(t.read)));
+  t.same(await Readable.from(IDS).map(sessions.key).toArray(), keys);
+  await inFunction((t) => Promise.all([["a"], ["b"]].map(t.read)));
+  const deletions = [
+    () => Promise.all(keys.map(app.del)),
+    () => Promise.all(Array.from(IDS, sessions.del)),
+    () => inFunction((t) => keys.forEach(t.del)),
+  ];
+  for (const deletion of deletions) {
+    await fill();
+    await deletion();
+    t.same(await Promise.all(IDS.map(sessions.get)).then((all) => all.filter(({ value }: Untyped) => value)), []);
+  }
   await app.outcome("none", undefined);
-  t.same(warnings, []);
-  await app.outcome("none", { signal: new AbortController().signal });
-  t.match(warnings, [/app\.outcome\(txn\)/], "the same argument as that of a stream, but from the application");
+  const likeStream = app.outcome("none", { signal: new AbortController().signal });
+  await t.rejects(likeStream, refusal("app.outcome(txn)"), "the argument of a stream, but from the application");
 });
 
-t.test("a call that is passed as a listener, to then or to a library gets no warning", async (t) => {
-  warnings.length = 0;
+t.test("a call can be passed as a listener, to then or to a library", async (t) => {
   const prints = app.queue("prints");
+  const library = compileFunction("return task(event)", ["task", "event"], { filename: "/shop/node_modules/a/a.js" });
   new EventEmitter().on("error", prints.pause).emit("error", new Error("no paper"));
   t.equal(await prints.send(1).then(prints.isPaused), true);
-  const filename = "/shop/node_modules/scheduler/index.js";
-  await compileFunction("return task(new Date())", ["task"], { filename })(prints.resume);
-  await prints.drain((job: Untyped) => new EventEmitter().on("page", job.progress).emit("page", 1, 10));
-  t.same(warnings, []);
-  await prints.pause({ group: "ann" });
-  t.match(warnings, [/queue\.pause\(\)/], "the application has written this argument");
+  await library(prints.resume, new Date());
+  const handler = (job: Untyped) => new EventEmitter().on("page", job.progress).emit("page", 1, 10);
+  t.match(await prints.drain(handler), { done: 1 });
+  await t.rejects(
+    prints.pause({ group: "ann" }),
+    refusal("queue.pause()"),
+    "the application has written this argument",
+  );
+  const other: Untyped = await open({ temporary: true, replicas: 1 });
+  for (const { close } of [other.work("prints", () => undefined), other]) {
+    await t.rejects(close({ deadline: 5 }), refusal("did you mean deadlineMs?"));
+    await t.rejects(library(close, { deadlineMs: -1 }), { code: "invalid" }, "a library can pass a deadline");
+    await library(close, { name: "the suite that has ended" });
+  }
+  await t.rejects(other.get("a"), { code: "closed" });
 });
 
 t.test("a transaction function can destructure its argument", async (t) => {

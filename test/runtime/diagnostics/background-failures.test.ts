@@ -1,8 +1,5 @@
 /** A cluster logs a background task that keeps failing, and an option that is empty by mistake. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { until } from "../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../runtime/client.js";
 import { open } from "../../fixture.js";
@@ -23,15 +20,4 @@ t.test("expired keys that cannot be removed are logged", async (t) => {
   await until("the failure is logged", () => failures().length > 0);
   t.match(failures(), [{ level: "warn", says: /^expired keys cannot be removed: / }]);
   t.notMatch(failures()[0]?.says, contains("session-"), "the log contains no keys");
-});
-
-t.test("an empty path for the data folder is reported", async (t) => {
-  const [before, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "ayes-empty-path-"))];
-  process.chdir(folder);
-  const entries: LogEntry[] = [];
-  const cluster = await open({ data: "", replicas: 1, log: (entry) => void entries.push(entry) });
-  await cluster.close();
-  process.chdir(before);
-  rmSync(folder, { recursive: true });
-  t.match(entries[0], { event: "wrong-option", says: 'open: data must be a non-empty path, not ""' });
 });

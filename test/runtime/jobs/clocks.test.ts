@@ -1,7 +1,7 @@
 /** Schedules and delayed jobs, with processes whose clocks, time zones or releases differ. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import type { Store } from "../../../runtime/client.js";
+import type { ReturningStore } from "../../../runtime/client.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
 import { SCHEDULE, waitingKey } from "../../../runtime/jobs/keys/layout.js";
@@ -28,12 +28,12 @@ function withClock<T>(offsetMs: number, run: () => T): T {
 }
 
 /** `schedule` reads the clock before its first `await`. */
-function scheduleWithClock(shop: Store, offsetMs: number, queue: string, pattern: string): Promise<unknown> {
+function scheduleWithClock(shop: ReturningStore, offsetMs: number, queue: string, pattern: string): Promise<unknown> {
   return shop.transaction((t) => withClock(offsetMs, () => schedule(t, checkSchedule(queue, pattern))));
 }
 
 /** Writes a schedule as earlier releases store it. */
-function storePlan(shop: Store, queue: string, timeZone: string, dueAt: number): Promise<unknown> {
+function storePlan(shop: ReturningStore, queue: string, timeZone: string, dueAt: number): Promise<unknown> {
   const row = { attempt: 0, sentAt: dueAt, dueAt };
   return shop.transaction((t) => {
     t.put(hiddenKey(["schedule", queue]), { pattern: YEARLY, timeZone, dueAt });
@@ -41,13 +41,13 @@ function storePlan(shop: Store, queue: string, timeZone: string, dueAt: number):
   });
 }
 
-async function pollIds(shop: Store, queue: string): Promise<string[]> {
+async function pollIds(shop: ReturningStore, queue: string): Promise<string[]> {
   const ids: string[] = [];
   await shop.queue(queue).drain(({ id }) => void ids.push(id));
   return ids;
 }
 
-async function nextTimeOf(shop: Store, queue: string): Promise<string> {
+async function nextTimeOf(shop: ReturningStore, queue: string): Promise<string> {
   const plan = (await jobsOf(shop, queue, 10)).find(({ state }) => state === "scheduled");
   return new Date(plan?.dueAt ?? 0).toISOString();
 }

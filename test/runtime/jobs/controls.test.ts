@@ -4,21 +4,27 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
-import type { FailureNotice, Queue, Store } from "../../../runtime/client.js";
+import type { FailureNotice, ReturningStore } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { pausedQueues } from "../../../runtime/jobs/pausing.js";
 import { failTicket, reportProgress, takeTickets } from "../../../runtime/jobs/tickets.js";
+import type { ReturningQueue } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
 import { DATABASES } from "./joined.js";
 import { everywhere, type Shared } from "./shops.js";
 import "./warnings.js";
 
-type Scene = { app: Store; queue: Queue; remote: Queue; alerts: Queue<FailureNotice, never> };
+type Scene = {
+  app: ReturningStore;
+  queue: ReturningQueue;
+  remote: ReturningQueue;
+  alerts: ReturningQueue<FailureNotice, never>;
+};
 
 const { signal } = new AbortController();
 const numbered = (length: number) => Array.from({ length }, (_, data) => ({ data }));
 
-async function drained(queue: Queue): Promise<unknown[]> {
+async function drained(queue: ReturningQueue): Promise<unknown[]> {
   const seen: unknown[] = [];
   await queue.drain((job) => void seen.push(job.data), { concurrency: 1 });
   return seen;

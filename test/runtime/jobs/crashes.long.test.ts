@@ -2,7 +2,7 @@
 
 import { Pool } from "pg";
 import { until } from "../../../cli/terminal/polling.js";
-import { postgres, type Store } from "../../../runtime/client.js";
+import { postgres, type ReturningStore } from "../../../runtime/client.js";
 import { Child } from "../../crash/kill-loop.js";
 import { join } from "../../fixture.js";
 import { sample } from "../../sample.js";
@@ -15,7 +15,7 @@ import { takeWarning } from "./warnings.js";
 const WORKER = new URL("./crashing-worker.js", import.meta.url);
 const LEASE_MS = "1500";
 
-async function poison(t: Test, app: Store, url: string): Promise<void> {
+async function poison(t: Test, app: ReturningStore, url: string): Promise<void> {
   const queue = app.queue("pictures");
   await app.transaction((t) => ["a", "b", "poison", "c"].map((id) => t.send(queue, id, { id })));
   let [child, isOver] = [new Child(WORKER, [url, queue.name, LEASE_MS]), false];
@@ -31,7 +31,7 @@ async function poison(t: Test, app: Store, url: string): Promise<void> {
   t.match(await queue.list({ state: "failed" }), { length: 1, 0: { id: "poison", attempt: 2, error: /lease/ } });
 }
 
-async function frozen(t: Test, app: Store, url: string): Promise<void> {
+async function frozen(t: Test, app: ReturningStore, url: string): Promise<void> {
   const queue = app.queue("reports");
   await queue.send("frozen", { id: "report" });
   const child = new Child<string>(WORKER, [url, queue.name, LEASE_MS]);

@@ -2,13 +2,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { postgres, type Store } from "../../../runtime/client.js";
+import { postgres, type ReturningStore } from "../../../runtime/client.js";
 import { report } from "../../crash/kill-loop.js";
 import { defaultDeadlines } from "../../fixture.js";
 
 const [url = "", queue = "", leaseMs = ""] = process.argv.slice(2);
 const log = ({ event }: { event: string }) => report(event);
-const app: Store = url.startsWith("{")
+const app: ReturningStore = url.startsWith("{")
   ? await defaultDeadlines.join({ db: postgres(new Pool(JSON.parse(url))) }, { log })
   : await defaultDeadlines.connect(url, { log });
 process.removeAllListeners("warning");

@@ -1,7 +1,7 @@
 /** A failed attempt is recorded with its reason, whatever the handler throws, and it leaves the data of its job unchanged. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import type { Job, JobHandler, Store } from "../../../runtime/client.js";
+import type { Job, JobHandler, ReturningStore } from "../../../runtime/client.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
 import { t } from "../../tap.js";
 import { ODD_VALUES } from "../api/odd-values.js";
@@ -9,7 +9,7 @@ import { everywhere, type Tried } from "./shops.js";
 import { takeWarning } from "./warnings.js";
 
 /** Lets one job fail, and returns the reason that is stored. */
-async function storedReason(shop: Store, queue: string, make: () => unknown): Promise<string | undefined> {
+async function storedReason(shop: ReturningStore, queue: string, make: () => unknown): Promise<string | undefined> {
   const worker = shop.work(queue, () => Promise.reject(make()), { maxAttempts: 1 });
   await shop.send(queue, 1);
   await until("the job has failed", async () => (await jobsOf(shop, queue, 1))[0]?.state === "failed");

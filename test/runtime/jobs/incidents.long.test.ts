@@ -1,13 +1,14 @@
 /** Filters, bulk actions and the reports on failures, in every engine. */
 
 import { deferred } from "../../../runtime/async/deferred.js";
-import type { JobFilter, JobQuery, Queue, Store } from "../../../runtime/client.js";
+import type { JobFilter, JobQuery, ReturningStore } from "../../../runtime/client.js";
 import { BulkRun } from "../../../runtime/jobs/bulk-actions.js";
 import { listing } from "../../../runtime/jobs/inspection.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { activityOf, causesOf } from "../../../runtime/jobs/observability/failures.js";
 import { overviewOf } from "../../../runtime/jobs/overview.js";
 import { causeIn } from "../../../runtime/jobs/selection/cause.js";
+import type { ReturningQueue } from "../../fixture.js";
 import { contains, type Test, t } from "../../tap.js";
 import { DATABASES } from "./joined.js";
 import { everywhere } from "./shops.js";
@@ -15,16 +16,16 @@ import "./warnings.js";
 
 const LONG_MS = 3_600_000;
 
-async function deadLetter(queue: Queue, errors: Record<string, string>): Promise<void> {
+async function deadLetter(queue: ReturningQueue, errors: Record<string, string>): Promise<void> {
   for (const [id, error] of Object.entries(errors)) await queue.send(error, { id, group: id });
   await queue.drain((job) => job.fail(String(job.data)));
 }
 
-async function idsOf(queue: Queue, query: JobQuery = {}): Promise<string[]> {
+async function idsOf(queue: ReturningQueue, query: JobQuery = {}): Promise<string[]> {
   return (await queue.list(query)).map(({ id }) => id).sort();
 }
 
-const CASES: Record<string, (t: Test, queue: Queue, app: Store) => Promise<void>> = {
+const CASES: Record<string, (t: Test, queue: ReturningQueue, app: ReturningStore) => Promise<void>> = {
   async "a filter matches exactly"(t, queue) {
     await deadLetter(queue, { a: "100% full", b: "1000 Full", c: "nul \0 é 😀", d: `${"x".repeat(900)} it's \\u0000` });
     const expected: [JobFilter, string[]][] = [

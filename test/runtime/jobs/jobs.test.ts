@@ -1,14 +1,14 @@
 /** Jobs: sent with a transaction, and worked until they are done. */
 
 import { until } from "../../../cli/terminal/polling.js";
-import type { Job, Store, Value } from "../../../runtime/client.js";
+import type { Job, ReturningStore, Value } from "../../../runtime/client.js";
 import { open } from "../../fixture.js";
 import { withGrowingDeadline } from "../../limits.js";
 import { t } from "../../tap.js";
 import { everywhere } from "./shops.js";
 
 /** A worker that notes what it gets. */
-function noting(store: Store, queue: string, options = {}) {
+function noting(store: ReturningStore, queue: string, options = {}) {
   const seen: Value[] = [];
   const worker = store.work(
     queue,
@@ -62,7 +62,7 @@ everywhere(t, "jobs are worked once they are committed", async (t, [shop, other]
 everywhere(t, "a job.transaction and the end of its job are one", async (t, [shop, other]) => {
   const attempts: number[] = [];
   const ids = new Set<string>();
-  const bill = async ({ id, data, attempt, transaction }: Job<number, Store["transaction"]>) => {
+  const bill = async ({ id, data, attempt, transaction }: Job<number, ReturningStore["transaction"]>) => {
     attempts.push(attempt);
     ids.add(id);
     if (attempt === 1) throw new Error("the printer is out of paper");
@@ -89,7 +89,7 @@ everywhere(t, "a handler that takes too long loses its job", async (t, [shop, ot
   const { name, ended } = await withGrowingDeadline(2000, async (deadlineMs) => {
     const [name, ended] = [`slow-${deadlineMs}`, [] as string[]];
     let [isOver, wasSecondLate] = [false, false];
-    const work = async ({ attempt, signal, transaction }: Job<Value, Store["transaction"]>) => {
+    const work = async ({ attempt, signal, transaction }: Job<Value, ReturningStore["transaction"]>) => {
       if (attempt === 1) await until("another one has done it", () => isOver);
       if (attempt === 1) t.match(signal.reason, { code: "timeout" });
       const { outcome } = await transaction((t) => t.add(name, 1));

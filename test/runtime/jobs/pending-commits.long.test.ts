@@ -2,7 +2,7 @@
 
 import { cpSync } from "node:fs";
 import { until } from "../../../cli/terminal/polling.js";
-import { disk, type Job, type Store, type StoreTransaction, sqlite } from "../../../runtime/client.js";
+import { disk, type Job, type ReturningStore, type StoreTransaction, sqlite } from "../../../runtime/client.js";
 import { join, open } from "../../fixture.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
@@ -113,7 +113,7 @@ for (const engine of ["cluster", "SQLite", ...sampledKinds("MariaDB")] as const)
     const database =
       engine !== "cluster" && engine !== "SQLite" && (await (await startSqlServer(t, engine)).database());
     const db = database ? database.store({}, true) : sqlite(() => openSqlite(file));
-    await using app: Store = await (engine === "cluster"
+    await using app: ReturningStore = await (engine === "cluster"
       ? open({ temporary: true, replicas: 1, stores: { stock } })
       : join({ db, stock }));
     const handler = ({ data, transaction }: Job<string>) =>

@@ -4,12 +4,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
-import type { Job, Queue, Store } from "../../../runtime/client.js";
+import type { Job, ReturningStore } from "../../../runtime/client.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
+import type { ReturningQueue } from "../../fixture.js";
 import type { Test } from "../../tap.js";
 import { takeWarning, warningsWith } from "./warnings.js";
 
-type Scene = { app: Store; other: Store; queue: Queue; remote: Queue; name: string };
+type Scene = {
+  app: ReturningStore;
+  other: ReturningStore;
+  queue: ReturningQueue;
+  remote: ReturningQueue;
+  name: string;
+};
 type Case = (t: Test, scene: Scene) => Promise<void>;
 
 const HOUR_MS = 3_600_000;
@@ -18,7 +25,7 @@ function aborted({ signal }: Job): Promise<unknown> {
   return new Promise((resolve) => signal.addEventListener("abort", () => resolve(signal.reason)));
 }
 
-function reaches(queue: Queue, id: string, state: string): Promise<void> {
+function reaches(queue: ReturningQueue, id: string, state: string): Promise<void> {
   return until(`job ${id} is ${state}`, async () => (await queue.get(id))?.state === state);
 }
 

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { until } from "../../../cli/terminal/polling.js";
-import { postgres, type Store } from "../../../runtime/client.js";
+import { postgres, type ReturningStore } from "../../../runtime/client.js";
 import { openSqlEngine } from "../../../runtime/engines/sql/engine.js";
 import { jobsOf, queuesOf } from "../../../runtime/jobs/inspection.js";
 import { EngineStore } from "../../../runtime/transactions/store.js";
@@ -15,7 +15,7 @@ import { takeWarning, warningsWith } from "./warnings.js";
 const server = NO_POSTGRES ? undefined : await PostgresServer.start();
 t.teardown(() => server?.stop());
 
-type Scene = { shop: Store; pool: Pool; admin: Pool };
+type Scene = { shop: ReturningStore; pool: Pool; admin: Pool };
 let databases = 0;
 
 /**
@@ -41,7 +41,7 @@ async function start(t: Test, hasTable = false): Promise<Scene> {
   return { shop, pool, admin };
 }
 
-async function withKeyJobs(pool: Pool): Promise<Store> {
+async function withKeyJobs(pool: Pool): Promise<ReturningStore> {
   const engine = await openSqlEngine({ db: postgres(pool) }, {});
   delete engine.capabilities.jobStore;
   return new EngineStore(engine);

@@ -3,16 +3,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
-import type { FunctionResult, Store } from "../../../runtime/client.js";
+import type { FunctionResult, ReturningStore } from "../../../runtime/client.js";
 import { numbers } from "../../contract/jobs/scene.js";
 import type { Test } from "../../tap.js";
 import "./warnings.js";
 
-type Pair = { old: Store; shop: Store };
+type Pair = { old: ReturningStore; shop: ReturningStore };
 
 export async function testRollingDeploy(
   t: Test,
-  start: Record<"old" | "current", () => Promise<Store>>,
+  start: Record<"old" | "current", () => Promise<ReturningStore>>,
 ): Promise<void> {
   await using old = await start.old();
   await old.put("first", 1);
@@ -71,9 +71,9 @@ const CASES = {
   },
 
   async "in a rolling deploy, each job commits once"(t, { old, shop }) {
-    const work = (release: Store) =>
+    const work = (release: ReturningStore) =>
       release.work<string>("rolling", (job) => job.transaction((t) => t.add(job.data, 1)));
-    const send = async (release: Store, name: string): Promise<void> => {
+    const send = async (release: ReturningStore, name: string): Promise<void> => {
       for (const number of numbers(40)) {
         const options = [{}, { id: `${name} ${number}` }, { group: name }, { delayMs: 20 }][number % 4];
         await release.transaction((t) => t.send("rolling", `rolled/${name}/${number}`, options));

@@ -1,13 +1,13 @@
 /** The ways to a store, each with two programs on the same keys: for tests of what works everywhere. */
 
-import type { Store } from "../../../runtime/client.js";
+import type { ReturningStore } from "../../../runtime/client.js";
 import { connect, join, open, serve } from "../../fixture.js";
 import { sample } from "../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import type { Test } from "../../tap.js";
 import { type Database, PLAIN_POSTGRES } from "./joined.js";
 
-type Programs = readonly [Store, Store];
+type Programs = readonly [ReturningStore, ReturningStore];
 export type Shop = { programs: Programs; url: string; close(): Promise<void> };
 
 export async function inCluster(): Promise<Shop> {

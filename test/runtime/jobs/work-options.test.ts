@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll, until } from "../../../cli/terminal/polling.js";
-import type { Cluster, WorkOptions } from "../../../runtime/client.js";
+import type { ReturningCluster, WorkOptions } from "../../../runtime/client.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { restricted } from "../../../runtime/server/access/restricted.js";
 import { connect, open, serve } from "../../fixture.js";
@@ -22,7 +22,7 @@ t.teardown(async () => {
 let queues = 0;
 
 /** Sends six jobs, and returns how many of them ran at the same time. No job ends before `expected` jobs have started. */
-async function concurrencyWith(cluster: Cluster, options: WorkOptions, expected: number): Promise<number> {
+async function concurrencyWith(cluster: ReturningCluster, options: WorkOptions, expected: number): Promise<number> {
   const queue = `queue-${queues++}`;
   await cluster.transaction((t) => {
     for (let job = 0; job < 6; job += 1) t.send(queue, job);
@@ -45,7 +45,7 @@ async function concurrencyWith(cluster: Cluster, options: WorkOptions, expected:
 }
 
 /** Runs a job that fails once, and returns when its second attempt has started. */
-async function retryWith(cluster: Cluster, options: WorkOptions): Promise<void> {
+async function retryWith(cluster: ReturningCluster, options: WorkOptions): Promise<void> {
   const queue = `queue-${queues++}`;
   await cluster.send(queue, null);
   let attempts = 0;

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { readStores, storeViolations } from "../../../cli/prove/torture/stores.js";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import { violations } from "../../crash/invariants.js";
 import { Load } from "../../crash/load.js";
@@ -22,7 +22,7 @@ const disk = compileFaultyDisk(temporaryFolder(t));
 const unless = typeof disk === "string" ? { skip: `${disk}; loop.test.ts shows the same without a disk` } : {};
 
 /** A cluster of processes whose flushes can be afflicted. */
-async function cluster(t: Test): Promise<{ data: string; cluster: Cluster; lines: JournalLine[] }> {
+async function cluster(t: Test): Promise<{ data: string; cluster: ReturningCluster; lines: JournalLine[] }> {
   const data = temporaryFolder(t);
   const lines: JournalLine[] = [];
   if (typeof disk === "object") process.env.LD_PRELOAD = disk.library;

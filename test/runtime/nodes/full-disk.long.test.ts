@@ -3,7 +3,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { COPIES } from "../../../actors/disk-space.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../runtime/api/errors.js";
 import type { Operation, Result } from "../../../runtime/api/operations.js";
 import { fileOf } from "../../../storage/lmdb/environment.js";
@@ -14,9 +14,9 @@ import { fillUp, noDisk, smallDisk } from "../../small-disk.js";
 import { type Test, t } from "../../tap.js";
 
 type Way = {
-  write(cluster: Cluster, name: string, text: string): Promise<Result>;
-  read(cluster: Cluster, name: string): Promise<unknown>;
-  remove(cluster: Cluster, name: string): Promise<Result>;
+  write(cluster: ReturningCluster, name: string, text: string): Promise<Result>;
+  read(cluster: ReturningCluster, name: string): Promise<unknown>;
+  remove(cluster: ReturningCluster, name: string): Promise<Result>;
   bytes: number;
 };
 
@@ -132,7 +132,13 @@ function goneAlready(error: unknown): Result {
 }
 
 /** Until the disk is full, which is said of every write that does not fit. */
-async function fill(t: Test, cluster: Cluster, way: Way, prefix: string, kept: Map<string, string>): Promise<void> {
+async function fill(
+  t: Test,
+  cluster: ReturningCluster,
+  way: Way,
+  prefix: string,
+  kept: Map<string, string>,
+): Promise<void> {
   for (let index = 0; ; index += 1) {
     const name = `${prefix}${index}`;
     const text = `${name}:`.padEnd(way.bytes, "x");
@@ -146,7 +152,7 @@ async function fill(t: Test, cluster: Cluster, way: Way, prefix: string, kept: M
   }
 }
 
-async function compare(t: Test, cluster: Cluster, way: Way, kept: ReadonlyMap<string, string>): Promise<void> {
+async function compare(t: Test, cluster: ReturningCluster, way: Way, kept: ReadonlyMap<string, string>): Promise<void> {
   const wrong: string[] = [];
   for (const [name, text] of kept) if ((await way.read(cluster, name)) !== text) wrong.push(name);
   t.same(wrong, [], "all that was acknowledged is there");

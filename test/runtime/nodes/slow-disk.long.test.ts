@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
 import type { LogEntry } from "../../../runtime/api/log.js";
@@ -111,7 +111,7 @@ t.test("slow disks", typeof disk === "string" ? { skip: disk } : {}, async (t) =
 });
 
 /** Which states nodes are seen in until the end. */
-function watch(cluster: Cluster): { end(): Promise<string[]> } {
+function watch(cluster: ReturningCluster): { end(): Promise<string[]> } {
   const states = new Set<string>();
   let isOver = false;
   const watching = until("it is over", async () => {

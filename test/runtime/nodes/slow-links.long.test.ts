@@ -4,7 +4,7 @@
  */
 
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../runtime/api/cluster/open-options.js";
 import { startParticipant } from "../../../runtime/server/replica-server.js";
 import { defaultDeadlines } from "../../fixture.js";
@@ -51,7 +51,7 @@ for (const ground of sample(GROUNDS)) {
 }
 
 /** Plain writes, one under an id that may be sent again, a function, and one of the other protocol's kind: with conditions. */
-async function writesCommit(t: Test, cluster: Cluster, link: string): Promise<void> {
+async function writesCommit(t: Test, cluster: ReturningCluster, link: string): Promise<void> {
   const results = await Promise.all([
     cluster.put(`${link}/a`, 1),
     cluster.put(`${link}/b`, 1, { id: `write-${link}` }),
@@ -69,7 +69,7 @@ async function writesCommit(t: Test, cluster: Cluster, link: string): Promise<vo
   );
 }
 
-async function aHurriedOneEnds(t: Test, cluster: Cluster, link: string): Promise<void> {
+async function aHurriedOneEnds(t: Test, cluster: ReturningCluster, link: string): Promise<void> {
   const key = `${link}/hurried`;
   const { outcome, txn } = await cluster.put(key, 1, { deadlineMs: HURRIED_MS, retry: false });
   await until("nothing is locked", async () => (await cluster.locks()).length === 0);

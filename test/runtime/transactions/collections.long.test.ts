@@ -1,8 +1,7 @@
 /** Collections as a TypeScript program uses them: typed without a cast, checked by a schema, inside and outside of transactions. */
 
 import { z } from "zod";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import type { ThrowingCluster } from "../../../runtime/api/cluster/throwing-cluster.js";
+import type { Cluster, ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { CollectionName, Schema } from "../../../runtime/api/collections.js";
 import { connect, open, serve } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
@@ -15,7 +14,7 @@ interface Order {
 
 const TEA: Order = { item: "tea", count: 2 };
 
-async function shopOf(t: Test): Promise<ThrowingCluster> {
+async function shopOf(t: Test): Promise<Cluster> {
   const shop = await open({ temporary: true, replicas: 1, aborts: "throw" });
   t.teardown(() => shop.close());
   return shop;
@@ -151,7 +150,7 @@ t.test("a schema checks what is written and read, and may change it", async (t) 
 t.test("over a connection, with results in place of exceptions", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
   const serving = await serve(cluster);
-  const client: Cluster = await connect(serving.url);
+  const client: ReturningCluster = await connect(serving.url);
   t.teardown(async () => {
     await client.close();
     await serving.close();

@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { type Store, sqlite } from "../../../runtime/client.js";
+import { type ReturningStore, sqlite } from "../../../runtime/client.js";
 import { join, open } from "../../fixture.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
@@ -16,7 +16,7 @@ async function endingsOf(...args: string[]): Promise<string[]> {
   return stdout.trim().split("\n");
 }
 
-function send20Megabytes(app: Pick<Store, "transaction">, id?: string): Promise<unknown> {
+function send20Megabytes(app: Pick<ReturningStore, "transaction">, id?: string): Promise<unknown> {
   return app.transaction((t) => {
     for (let count = 0; count < 20; count += 1) t.send("mails", "x".repeat(1_000_000), { id });
   });

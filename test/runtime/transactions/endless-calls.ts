@@ -1,6 +1,6 @@
 /** Repeats each call of a transaction function without end, and prints how the transaction has failed. It runs with a small heap. */
 
-import { type AyesError, type Store, sqlite, type Transaction } from "../../../runtime/client.js";
+import { type AyesError, type ReturningStore, sqlite, type Transaction } from "../../../runtime/client.js";
 import { join, open } from "../../fixture.js";
 import { openSqlite } from "../../servers/sqlite-file.js";
 
@@ -23,7 +23,7 @@ const IN_CLUSTER: Record<string, Call> = { "files.write": (t, id) => t.files.wri
 const [file] = process.argv.slice(2);
 await using app = (
   file ? await join({ db: sqlite(() => openSqlite(file)) }) : await open({ temporary: true, replicas: 1 })
-) as Store;
+) as ReturningStore;
 for (const [name, call] of Object.entries({ ...EVERYWHERE, ...(!file && IN_CLUSTER) })) {
   const ending = app.transaction(async (t) => {
     for (let index = 0; ; index += 1) {

@@ -2,7 +2,7 @@
 
 import { AsyncResource } from "node:async_hooks";
 import { until } from "../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import { defaultDeadlines, serve } from "../../fixture.js";
 import { withGrowingDeadline } from "../../limits.js";
@@ -354,7 +354,7 @@ t.test("what a function has started can begin transactions of its own once the f
 });
 
 t.test("what is not a transaction's use is refused, and changes nothing", async (t) => {
-  let kept: Parameters<Parameters<Cluster["transaction"]>[0]>[0] | undefined;
+  let kept: Parameters<Parameters<ReturningCluster["transaction"]>[0]>[0] | undefined;
   await cluster.transaction((t) => {
     kept = t;
   });

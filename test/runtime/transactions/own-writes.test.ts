@@ -1,8 +1,8 @@
 /** Pages of scans in a transaction function that has written in their range, compared with a plain list. */
 
-import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Json } from "../../../runtime/api/operations.js";
-import type { ScanQuery } from "../../../runtime/api/reads.js";
+import type { ScanPage, ScanQuery } from "../../../runtime/api/reads.js";
 import type { Transaction } from "../../../runtime/api/transactions.js";
 import { connect, open, serve } from "../../fixture.js";
 import { nextRandom } from "../../random.js";
@@ -49,7 +49,7 @@ function someScan(): ScanQuery {
 async function pagesOf(t: Transaction, query: ScanQuery): Promise<[string, Json][][]> {
   const pages: [string, Json][][] = [];
   for (let rest: ScanQuery | undefined = query; rest; ) {
-    const page = await t.scan(rest);
+    const page: ScanPage = await t.scan(rest);
     pages.push(page.entries.map(({ key, value }) => [String(key), value as Json]));
     rest = page.next;
   }
@@ -61,7 +61,7 @@ function expected(list: Map<string, number>, { start = "job/", end = "job0", rev
   return reverse ? found.reverse() : found;
 }
 
-async function play(client: Cluster): Promise<string[]> {
+async function play(client: ReturningCluster): Promise<string[]> {
   const stored = new Map(Array.from({ length: upTo(30) }, (_, value) => [someKey(), value] as const));
   await cluster.transaction(async (t) => {
     for await (const { key } of t.scanAll({ prefix: "job/" })) t.del(key);

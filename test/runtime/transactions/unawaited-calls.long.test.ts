@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import type { TransactionCollection } from "../../../runtime/api/collections.js";
 import type { TransactionFiles } from "../../../runtime/api/files.js";
 import type { TransactionFolder } from "../../../runtime/api/folders.js";
-import type { Cluster, Store, Transaction } from "../../../runtime/client.js";
+import type { ReturningCluster, ReturningStore, Transaction } from "../../../runtime/client.js";
 import { connect, open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
@@ -78,8 +78,8 @@ const OF_FOLDER: Record<keyof TransactionFolder, Call> = {
 };
 
 /** `reset` restores what the calls change besides keys, and `list` reads it. */
-async function compare(t: Test, store: Store, calls: Record<string, Call>, reset?: Call, list?: Call) {
-  const app = store as Cluster;
+async function compare(t: Test, store: ReturningStore, calls: Record<string, Call>, reset?: Call, list?: Call) {
+  const app = store as ReturningCluster;
   const effectOf = async (work: Call) => {
     await app.transaction(async (t) => {
       for (const key of ["first", "last"]) t.del(key);

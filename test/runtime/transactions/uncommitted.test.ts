@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { until } from "../../../cli/terminal/polling.js";
-import { AyesError, type Cluster, type Result, type ThrowingCluster } from "../../../runtime/client.js";
+import { AyesError, type Cluster, type Result, type ReturningCluster } from "../../../runtime/client.js";
 import { connect, givenUpWhen, isHeld, open, serve } from "../../fixture.js";
 import { type Test, t } from "../../tap.js";
 
@@ -29,8 +29,8 @@ async function thrown(work: Promise<unknown>): Promise<AyesError> {
 /** What holds for a cluster that was opened with `throw`, and for a connection. */
 async function throws(
   t: Test,
-  client: ThrowingCluster,
-  nodes: Pick<Cluster, "crash" | "restart" | "status">,
+  client: Cluster,
+  nodes: Pick<ReturningCluster, "crash" | "restart" | "status">,
 ): Promise<void> {
   const { txn, position }: { txn: string; position?: string } = await client.put("a", 1);
   t.match([txn, position], [String, String]);
@@ -101,7 +101,7 @@ t.test(
 );
 
 /** A cluster in which nothing commits. */
-async function stuck(t: Test): Promise<Cluster> {
+async function stuck(t: Test): Promise<ReturningCluster> {
   const cluster = await open({ temporary: true, replicas: 2, chaos: true });
   t.teardown(() => cluster.close());
   await cluster.crash("n2", { restart: false });

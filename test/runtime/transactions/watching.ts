@@ -1,7 +1,7 @@
 /** What tests of watching share: a cluster, events to take, and commits that happen whatever befalls. */
 
 import type { OpenOptions } from "../../../runtime/api/cluster/open-options.js";
-import type { AyesError, Cluster, Watch, WatchEvent } from "../../../runtime/client.js";
+import type { AyesError, ReturningCluster, Watch, WatchEvent } from "../../../runtime/client.js";
 import { defaultDeadlines } from "../../fixture.js";
 import type { Test } from "../../tap.js";
 
@@ -10,7 +10,7 @@ const PAUSE_MS = 10;
 const MOST_TRIES = 5000;
 const LEAVE_WITHIN = 200;
 
-export async function opened(t: Test, options: OpenOptions = {}): Promise<Cluster> {
+export async function opened(t: Test, options: OpenOptions = {}): Promise<ReturningCluster> {
   const cluster = await defaultDeadlines.open({ temporary: true, chaos: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;
@@ -27,7 +27,7 @@ export async function take(watch: Watch, count: number): Promise<WatchEvent[]> {
 }
 
 /** Commits so many, whatever befalls the cluster meanwhile. Only those that certainly committed count. */
-export async function commits(cluster: Cluster, count: number, name: string): Promise<string[]> {
+export async function commits(cluster: ReturningCluster, count: number, name: string): Promise<string[]> {
   const txns: string[] = [];
   for (let tries = 0; txns.length < count; tries += 1) {
     if (tries > MOST_TRIES) throw new Error("the cluster does not come back");
@@ -42,7 +42,10 @@ export async function commits(cluster: Cluster, count: number, name: string): Pr
 }
 
 /** A cluster that keeps few changes, and a position from before its last start, which makes room for others. */
-export async function aged(t: Test, options: OpenOptions = {}): Promise<{ cluster: Cluster; position: string }> {
+export async function aged(
+  t: Test,
+  options: OpenOptions = {},
+): Promise<{ cluster: ReturningCluster; position: string }> {
   const data = t.testdir();
   const before = await defaultDeadlines.open({ ...options, data });
   const { position } = await before.changes();
@@ -53,7 +56,7 @@ export async function aged(t: Test, options: OpenOptions = {}): Promise<{ cluste
 }
 
 /** Commits until what came after a position has left the replica that is asked. */
-export async function outlive(cluster: Cluster, position: string, replica: string): Promise<void> {
+export async function outlive(cluster: ReturningCluster, position: string, replica: string): Promise<void> {
   for (let commit = 0; commit < LEAVE_WITHIN; commit += 1) {
     const page = cluster.changes({ since: position, replica, deadlineMs: 100 }).catch(({ code }: AyesError) => code);
     if ((await page) === "watch-too-old") return;

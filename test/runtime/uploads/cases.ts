@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import { disk, type Store } from "../../../runtime/client.js";
+import { disk, type ReturningStore } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { nextRandom } from "../../random.js";
 import { sample } from "../../sample.js";
@@ -12,7 +12,7 @@ import type { Test } from "../../tap.js";
 import { takeWarning } from "../jobs/warnings.js";
 import { gated, hasten, jobsOf, NOT_KEPT, png, ROLLBACK, Scene } from "./scene.js";
 
-type Case = (t: Test, scene: Scene, other: Store) => Promise<void>;
+type Case = (t: Test, scene: Scene, other: ReturningStore) => Promise<void>;
 
 /** A commit that is refused ends as a result or as a rejection, depending on the engine. */
 function hasCommitted(ending: Promise<{ outcome: string }>): Promise<boolean> {
@@ -260,7 +260,7 @@ const CASES: Record<string, Case> = {
 };
 
 /** An engine that shares its job store with another one takes only every `stride`th case. */
-export async function checkEngine(t: Test, app: Store, other: Store, stride = 1): Promise<void> {
+export async function checkEngine(t: Test, app: ReturningStore, other: ReturningStore, stride = 1): Promise<void> {
   for (const [name, run] of sample(Object.entries(CASES), { stride }))
     await t.test(name, (t) => run(t, new Scene(app), other));
 }

@@ -7,7 +7,7 @@ import { exported } from "../../../cli/commands/export/exporter.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../cli/commands/import/objects.js";
 import { until } from "../../../cli/terminal/polling.js";
-import { customStorage, disk, postgres, type Store, sqlite } from "../../../runtime/client.js";
+import { customStorage, disk, postgres, type ReturningStore, sqlite } from "../../../runtime/client.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { Shell } from "../../cli/shell.js";
 import { generous, join, open } from "../../fixture.js";
@@ -18,7 +18,7 @@ import { takeWarning } from "../jobs/warnings.js";
 import { NO_HISTORY, released } from "../released.js";
 import { expire, inSqlite, png, Scene, temporaryFolder } from "./scene.js";
 
-async function checkCopy(t: Test, original: Scene, key: string, copy: Store, warns = true): Promise<void> {
+async function checkCopy(t: Test, original: Scene, key: string, copy: ReturningStore, warns = true): Promise<void> {
   const scene = new Scene(copy, original);
   await scene.expire();
   t.same(scene.files(), [key], "the deletion is held");

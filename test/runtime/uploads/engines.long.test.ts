@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import { pglite, type Store } from "../../../runtime/client.js";
+import { pglite, type ReturningStore } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../servers/pglite-folder.js";
@@ -84,7 +84,7 @@ async function checkBranch(t: Test, database: Database): Promise<void> {
   t.same(await scene.survivors(), [old, key].sort());
 }
 
-async function checkLevel(t: Test, app: Store, connect: Connect, begin: readonly string[]): Promise<void> {
+async function checkLevel(t: Test, app: ReturningStore, connect: Connect, begin: readonly string[]): Promise<void> {
   const scene = new Scene(app);
   const { uploads } = scene;
   const [old, key, undone, lost] = ["old.png", await scene.write(), await scene.write(), await scene.write()];

@@ -1,6 +1,6 @@
 /** Calls that are still waiting when their transaction ends, or is rolled back to a savepoint. They must not write into what follows. */
 
-import { customStorage, type Store } from "../../../runtime/client.js";
+import { customStorage, type ReturningStore } from "../../../runtime/client.js";
 import type { Test } from "../../tap.js";
 import { png, ROLLBACK } from "./scene.js";
 
@@ -16,7 +16,7 @@ type Steps = { start(tx: object): Promise<void>; finish(tx: object): Promise<voi
 
 let queues = 0;
 
-const CALLS: Record<string, (app: Store, gate: Promise<void>) => Promise<Call>> = {
+const CALLS: Record<string, (app: ReturningStore, gate: Promise<void>) => Promise<Call>> = {
   async send(app, gate) {
     const validate = (value: unknown) => gate.then(() => ({ value }));
     queues += 1;
@@ -74,7 +74,7 @@ const SITUATIONS: Record<string, (library: Library, steps: Steps) => Promise<boo
 };
 
 /** With a pool of one connection, the next transaction is certain to get the same connection. */
-export async function checkLateCalls(t: Test, app: Store, library: Library): Promise<void> {
+export async function checkLateCalls(t: Test, app: ReturningStore, library: Library): Promise<void> {
   for (const [name, prepare] of Object.entries(CALLS)) {
     for (const [situation, play] of Object.entries(SITUATIONS)) {
       let open = (): void => undefined;

@@ -12,7 +12,7 @@ import {
 } from "@aws-sdk/client-s3";
 import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
 import { until } from "../../../cli/terminal/polling.js";
-import { type Store, s3, type Uploads } from "../../../runtime/client.js";
+import { type ReturningStore, s3, type Uploads } from "../../../runtime/client.js";
 import { sample } from "../../sample.js";
 import { FaultProxy } from "../../servers/fault-proxy.js";
 import { configOf, NO_S3, S3_KINDS, S3Server } from "../../servers/s3-servers.js";
@@ -25,7 +25,14 @@ const PART = 8 * 2 ** 20;
 const LARGE = randomBytes(2 * PART + 1);
 const digest = (bytes: Uint8Array = Buffer.alloc(0)): string => createHash("md5").update(bytes).digest("hex");
 
-type Setting = { server: S3Server; proxy: FaultProxy; app: Store; file: string; Bucket: string; uploads: Uploads };
+type Setting = {
+  server: S3Server;
+  proxy: FaultProxy;
+  app: ReturningStore;
+  file: string;
+  Bucket: string;
+  uploads: Uploads;
+};
 
 const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
   async "files of all sizes keep their bytes, type and parameters"(t, { server, app, Bucket }) {

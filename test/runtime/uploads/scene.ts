@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative, sep } from "node:path";
 import { until } from "../../../cli/terminal/polling.js";
-import { disk, type JobInfo, type Store, sqlite, type Uploads } from "../../../runtime/client.js";
+import { disk, type JobInfo, type ReturningStore, sqlite, type Uploads } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import type { Deletion } from "../../../runtime/uploads/deletions.js";
 import { join as joinDatabases } from "../../fixture.js";
@@ -24,25 +24,25 @@ export function temporaryFolder(): string {
 }
 
 /** `file` is the path of the database. */
-export async function inSqlite(t: Test): Promise<{ app: Store; file: string }> {
+export async function inSqlite(t: Test): Promise<{ app: ReturningStore; file: string }> {
   const file = join(temporaryFolder(), "shop.db");
   const app = await joinDatabases({ db: sqlite(() => openSqlite(file)) });
   t.teardown(() => app.close());
   return { app, file };
 }
 
-export function jobsOf(app: Store, { name }: Pick<Uploads, "name">): Promise<JobInfo<Deletion>[]> {
+export function jobsOf(app: ReturningStore, { name }: Pick<Uploads, "name">): Promise<JobInfo<Deletion>[]> {
   return app.queue<Deletion>(`ayes-uploads.${name}`).list({ state: "waiting", limit: 1000 });
 }
 
 /** Makes the deletions with these reasons due, and runs them. It stands for the time that would have to pass. */
-export async function expire(app: Store, uploads: Uploads, ...reasons: Deletion["reason"][]): Promise<void> {
+export async function expire(app: ReturningStore, uploads: Uploads, ...reasons: Deletion["reason"][]): Promise<void> {
   await hasten(app, uploads, ...reasons);
   await uploads.sweep();
 }
 
 export async function hasten(
-  app: Store,
+  app: ReturningStore,
   { name }: Pick<Uploads, "name">,
   ...reasons: Deletion["reason"][]
 ): Promise<void> {
@@ -52,13 +52,13 @@ export async function hasten(
 }
 
 export class Scene {
-  readonly app: Store;
+  readonly app: ReturningStore;
   readonly folder: string;
   readonly uploads: Uploads;
   readonly queue: string;
 
   /** With `like`, it has the name and the folder of that scene. */
-  constructor(app: Store, like?: Pick<Scene, "folder" | "uploads">) {
+  constructor(app: ReturningStore, like?: Pick<Scene, "folder" | "uploads">) {
     count += 1;
     this.app = app;
     this.folder = like?.folder ?? join(temporaryFolder(), "files");

@@ -1,6 +1,6 @@
 /** One instance of the application: its connection to Ayes, and the recording of its calls. It uses only the public API. */
 
-import type { JobOptions, Log, StoreTransaction, ThrowingStore } from "../../../runtime/client.js";
+import type { JobOptions, Log, Store, StoreTransaction } from "../../../runtime/client.js";
 import type { HistoryFile } from "../history-file.js";
 import type { Answer, Call, Send } from "../model/history.js";
 import { type Database, type DatabaseAddress, LIBRARIES, type Package } from "./libraries.js";
@@ -15,13 +15,13 @@ export type Data = Pick<Send, "token" | "behavior" | "workMs" | "cancelled"> & {
 export class RolledBack extends Error {}
 
 export class Application {
-  readonly store: ThrowingStore;
+  readonly store: Store;
   readonly databases: ReadonlyMap<string, Database>;
   readonly history: HistoryFile;
   /** The calls that have not returned yet. */
   readonly pending = new Set<Call>();
 
-  private constructor(store: ThrowingStore, databases: ReadonlyMap<string, Database>, history: HistoryFile) {
+  private constructor(store: Store, databases: ReadonlyMap<string, Database>, history: HistoryFile) {
     this.store = store;
     this.databases = databases;
     this.history = history;
@@ -44,7 +44,7 @@ export class Application {
       if (url !== undefined) return ayes.connect(url, withStores);
       return data === undefined ? ayes.join(stores, options) : ayes.open({ ...withStores, data, replicas: 1 });
     };
-    return new Application((await enter()) as ThrowingStore, databases, history);
+    return new Application((await enter()) as Store, databases, history);
   }
 
   /** Records a call and its outcome. It never rejects. */

@@ -1,6 +1,6 @@
 /** The checkout saga of the demo, as a worker process runs it. At each point it waits for its parent, which may kill it there. */
 
-import type { Store, StoreTransaction, WorkOptions } from "../../../../runtime/client.js";
+import type { ReturningStore, StoreTransaction, WorkOptions } from "../../../../runtime/client.js";
 import { endAtOnce } from "../../../../runtime/support/child-programs.js";
 
 /** A point that ends in "ing" lies within its step. */
@@ -32,7 +32,7 @@ const OPTIONS: WorkOptions = { strict: true, leaseMs: 1500, backoffMs: 100, maxA
 
 /** `record` adds the effect of a step to its transaction. */
 export function workCheckouts(
-  app: Pick<Store, "queue">,
+  app: Pick<ReturningStore, "queue">,
   paymentsUrl: string,
   record: (t: StoreTransaction, order: string, effect: Effect) => unknown = count,
 ): void {

@@ -2,7 +2,7 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import type { Store } from "../../../../runtime/client.js";
+import type { ReturningStore } from "../../../../runtime/client.js";
 import { childEnvironment, childFlags, hasAnyField } from "../../../../runtime/support/child-programs.js";
 import type { Arrival } from "./checkout.js";
 import type { Payments } from "./payments.js";
@@ -52,12 +52,12 @@ export type Audit = Record<"reserved" | "charges" | "shipped" | "refunds" | "res
 };
 
 /** Whether the saga of an order has succeeded, or has nothing left to undo. */
-export async function hasEnded(app: Pick<Store, "queue">, order: string): Promise<boolean> {
+export async function hasEnded(app: Pick<ReturningStore, "queue">, order: string): Promise<boolean> {
   const { state, compensation, steps } = (await app.queue("checkout").get(order)) ?? {};
   return state === "done" || compensation === "done" || (state === "cancelled" && !steps);
 }
 
-export async function audit(app: Pick<Store, "read">, payments: Payments, order: string): Promise<Audit> {
+export async function audit(app: Pick<ReturningStore, "read">, payments: Payments, order: string): Promise<Audit> {
   const counters = await app.read(["reserved", "shipped", "restocked"].map((effect) => [effect, order]));
   const [reserved = 0, shipped = 0, restocked = 0] = counters.map(({ value }) => Number(value ?? 0));
   const { charges, refunds } = payments.ledgerOf(order);

@@ -1,7 +1,7 @@
 /** `ayes demo saga`: three orders go through two workers that are killed, and a payment service that misbehaves. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, open, type Store } from "../../../../runtime/client.js";
+import { connect, open, type ReturningStore } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { jsonLine } from "../../../statements/json.js";
 import { Problem } from "../../../terminal/problem.js";
@@ -12,7 +12,7 @@ import { type Behaviour, type Payments, startPayments } from "./payments.js";
 
 /** The service and the kills use up their lists. */
 type Act = { says: string; service: Behaviour[]; kills: Point[]; review: string; expected: "whole" | "undone" };
-type Stage = { app: Store; payments: Payments; fleet: Fleet; view: View; say(text: string): void };
+type Stage = { app: ReturningStore; payments: Payments; fleet: Fleet; view: View; say(text: string): void };
 
 const PATIENCE_MS = 60_000;
 
@@ -58,7 +58,7 @@ const MISBEHAVIOURS: Record<Behaviour, string | undefined> = {
 };
 
 export async function workSaga(url: string, paymentsUrl: string): Promise<number> {
-  workCheckouts(await connect(url), paymentsUrl);
+  workCheckouts(await connect(url, { aborts: "return" }), paymentsUrl);
   // The worker runs until its parent kills it or exits.
   return new Promise(() => undefined);
 }
@@ -72,7 +72,7 @@ export async function showSaga(main: string, view: View, say: (text: string) => 
     if (behaviour !== "works") say(`   ${paint(view, "yellow", String(MISBEHAVIOURS[behaviour]))}`);
     return behaviour;
   }, CALL_DEADLINE_MS + 100);
-  await using app = await open({ temporary: true, replicas: 1 });
+  await using app = await open({ temporary: true, replicas: 1, aborts: "return" });
   const serving = await serve(app, { port: 0, chaos: false });
   const command = [main, "demo", "saga", "--cluster", serving.url, "--payments", payments.url];
   const fleet = new Fleet([command, command], ({ order, point }) => {

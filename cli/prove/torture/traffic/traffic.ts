@@ -1,7 +1,7 @@
 /** The state that all clients of one round share: the cluster, random numbers, the history, and whether to go on. */
 
 import type { Millis, ProtocolName } from "../../../../actors/transaction.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { ReadResult } from "../../../../runtime/api/reads.js";
 import type { HistoryRecorder } from "../../history/history.js";
 import type { Random } from "../../simulation/random.js";
@@ -11,7 +11,7 @@ import { Numbers, Scribe } from "../scribe.js";
 const READ_DEADLINE_MS = 2000;
 
 type TrafficOptions = {
-  cluster: Cluster;
+  cluster: ReturningCluster;
   dice: Random;
   tally: Tally;
   recorder: HistoryRecorder;
@@ -24,7 +24,7 @@ export class Traffic {
   readonly round: number;
   readonly dice: Random;
   readonly clerk: Clerk;
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #tally: Tally;
   readonly #recorder: HistoryRecorder;
   readonly #numbers = new Numbers();

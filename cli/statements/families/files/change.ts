@@ -1,7 +1,7 @@
 /** Changes files of a cluster in one transaction that depends on the files that are there. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileStat, ListFilesQuery, TransactionFiles } from "../../../../runtime/api/files.js";
 import { LIMITS } from "../../../../runtime/api/limits.js";
@@ -25,7 +25,11 @@ export type Files = ReadonlyMap<string, FileStat>;
 export type Decide = (there: Files) => Promise<FileOperation[]>;
 
 /** Lists files with these prefixes and commits what `decide` returns for them. Begins again when they have changed. */
-export async function changeFiles(cluster: Cluster, prefixes: readonly string[], decide: Decide): Promise<Ending> {
+export async function changeFiles(
+  cluster: ReturningCluster,
+  prefixes: readonly string[],
+  decide: Decide,
+): Promise<Ending> {
   for (let tries = 1; ; tries += 1) {
     const attempt = new Attempt((query) => cluster.snapshot(query), new Stagings(async () => cluster.traffic));
     const ending = await runOnce(cluster, attempt, prefixes, decide);
@@ -36,7 +40,7 @@ export async function changeFiles(cluster: Cluster, prefixes: readonly string[],
 }
 
 /** Lists files as they were at one moment. */
-export async function listFiles(cluster: Cluster, prefix: string): Promise<Files> {
+export async function listFiles(cluster: ReturningCluster, prefix: string): Promise<Files> {
   let found: Files = new Map();
   const ending = await changeFiles(cluster, [prefix], async (there) => {
     found = there;
@@ -71,7 +75,7 @@ export function prefixOf(path: string): string {
   return name === "" ? "" : `${checkPath(name)}/`;
 }
 
-async function runOnce(cluster: Cluster, attempt: Attempt, prefixes: readonly string[], decide: Decide) {
+async function runOnce(cluster: ReturningCluster, attempt: Attempt, prefixes: readonly string[], decide: Decide) {
   try {
     const there = new Map<string, FileStat>();
     for (const prefix of prefixes) for await (const file of filesIn(attempt.files, prefix)) there.set(file.path, file);
@@ -91,7 +95,7 @@ async function* filesIn(files: Pick<TransactionFiles, "list">, prefix: string): 
   }
 }
 
-async function commit(cluster: Cluster, attempt: Attempt): Promise<Ending> {
+async function commit(cluster: ReturningCluster, attempt: Attempt): Promise<Ending> {
   if (attempt.onlyReads) return { outcome: "committed" };
   const { read, written } = attempt.content;
   if (written.length > LIMITS.fileOperations) {

@@ -1,7 +1,7 @@
 /** Copies files between this computer and a cluster, or within it. Paths of the cluster begin with `ayes:`. */
 
 import { basename, join, posix } from "node:path";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileStat } from "../../../../runtime/api/files.js";
 import type { FileOperation } from "../../../../runtime/api/operations.js";
@@ -58,7 +58,12 @@ function requireSense(
   }
 }
 
-export async function copy(cluster: Cluster, [from, to]: readonly [End, End], flags: CopyOptions, transfer: Transfer) {
+export async function copy(
+  cluster: ReturningCluster,
+  [from, to]: readonly [End, End],
+  flags: CopyOptions,
+  transfer: Transfer,
+) {
   const { recursive = false, delete: mirror = false, inParts = false, type } = flags;
   const most = "isEtcd" in cluster && cluster.isEtcd ? FILES_IN_PART_OF_ETCD : FILES_IN_PART;
   if (recursive)
@@ -84,14 +89,14 @@ function localName(path: string): string {
 
 type FolderOptions = UploadOptions & { mirror: boolean };
 
-function copyFolder(cluster: Cluster, from: End, to: End, options: FolderOptions): Promise<Copied> {
+function copyFolder(cluster: ReturningCluster, from: End, to: End, options: FolderOptions): Promise<Copied> {
   if (!from.isRemote) return uploadFolder(cluster, from.path, prefixOf(to.path), options);
   const prefix = prefixOf(from.path);
   if (to.isRemote) return copyWithin(cluster, prefix, prefixOf(to.path), options.mirror);
   return downloadFolder(cluster, prefix, to.path, options);
 }
 
-async function copyOne(cluster: Cluster, source: string, target: string): Promise<Copied> {
+async function copyOne(cluster: ReturningCluster, source: string, target: string): Promise<Copied> {
   const ending = await cluster.files.copy(source, target, textbookOn(cluster));
   return { ending, written: 1, same: 0, deleted: 0, bytes: 0, skipped: [] };
 }
@@ -102,7 +107,12 @@ async function requireFile(path: string): Promise<void> {
 }
 
 /** Copies a folder within the cluster in one transaction; no bytes move. `mirror` deletes other files in the target. */
-export async function copyWithin(cluster: Cluster, source: string, target: string, mirror: boolean): Promise<Copied> {
+export async function copyWithin(
+  cluster: ReturningCluster,
+  source: string,
+  target: string,
+  mirror: boolean,
+): Promise<Copied> {
   if (source.startsWith(target) || target.startsWith(source)) {
     throw new Problem(
       `${JSON.stringify(`ayes:${source}`)} and ${JSON.stringify(`ayes:${target}`)} overlap. A folder cannot be copied into itself or its parent`,

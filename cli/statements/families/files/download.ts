@@ -2,7 +2,7 @@
 
 import { rm } from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileReading, FileStat } from "../../../../runtime/api/files.js";
 import { eachOf } from "../../../../runtime/async/each-of.js";
@@ -29,7 +29,7 @@ const TRIES = 5;
  * meanwhile, it begins again, with what it has. Files that are the same in both are not fetched.
  */
 export async function downloadFolder(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   prefix: string,
   root: string,
   { mirror = false, transfer }: DownloadOptions,
@@ -85,7 +85,7 @@ async function receiveAs(reading: FileReading, target: string, transfer: Transfe
 
 /** Files that have been fetched, and wait to be put in their place. */
 class Inbox {
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #prefix: string;
   readonly #landing: Landing;
   readonly #transfer: Transfer;
@@ -93,7 +93,7 @@ class Inbox {
   readonly #fetched = new Map<string, { version: string; waiting: string }>();
   readonly #digests = new Map<string, string>();
 
-  constructor(cluster: Cluster, prefix: string, landing: Landing, transfer: Transfer) {
+  constructor(cluster: ReturningCluster, prefix: string, landing: Landing, transfer: Transfer) {
     this.#cluster = cluster;
     this.#prefix = prefix;
     this.#landing = landing;

@@ -1,6 +1,6 @@
 /** Sends files of this computer that a cluster does not have yet: several at a time, and each content once. */
 
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { FileStat, StagedContent } from "../../../../runtime/api/files.js";
 import type { FileOperation } from "../../../../runtime/api/operations.js";
 import { eachOf } from "../../../../runtime/async/each-of.js";
@@ -29,14 +29,14 @@ const STAGED_MOST = 9_000;
 const ASK_MS = 2 * 60_000;
 
 export class Outbox {
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #transfer: Transfer;
   readonly #sent = new Map<string, Sent>();
   readonly #digests = new Map<string, string>();
   readonly #asking: NodeJS.Timeout;
   #along = 0;
 
-  constructor(cluster: Cluster, transfer: Transfer) {
+  constructor(cluster: ReturningCluster, transfer: Transfer) {
     this.#cluster = cluster;
     this.#transfer = transfer;
     this.#asking = setInterval(() => void this.#ask().catch(() => undefined), ASK_MS).unref();

@@ -1,6 +1,6 @@
 /** Uploads files of this computer: one, or all of a folder in one transaction. */
 
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileOperation } from "../../../../runtime/api/operations.js";
 import { parentsOf } from "../../../../runtime/participants/folder/plain-file.js";
@@ -28,7 +28,7 @@ export type UploadOptions = {
  * not sent. Nothing is sent when one of them has a name that the cluster does not take.
  */
 export async function uploadFolder(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   root: string,
   prefix: string,
   options: UploadOptions,
@@ -42,7 +42,7 @@ export async function uploadFolder(
 }
 
 export async function uploadFile(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   place: string,
   path: string,
   options: UploadOptions,
@@ -61,7 +61,7 @@ type Part = { there: Files; deleted: readonly string[] };
 
 /** Without a target it does not list the cluster's files. */
 async function upload(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   files: readonly Outgoing[],
   target: Target | undefined,
   { mirror = false, type, transfer }: UploadOptions,
@@ -109,7 +109,7 @@ type Extra = { paths: readonly string[]; skipped: readonly Skipped[] };
  * work grows in proportion to the number of files.
  */
 async function uploadInParts(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   files: readonly Outgoing[],
   target: Target,
   { mirror = false, filesInPart = files.length, ...options }: UploadOptions,

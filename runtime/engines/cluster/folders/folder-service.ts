@@ -39,7 +39,7 @@ export type FolderServiceOptions = RowGround & {
   check(operations: readonly Operation[], options: TransactOptions | undefined): CheckedTransaction;
 };
 
-export class FolderService implements Folders, AttachedFolders {
+export class FolderService implements Folders<"return">, AttachedFolders {
   readonly #options: FolderServiceOptions;
   readonly #folders = new Map<string, AttachedFolder>();
   /** The last call that attaches or detaches: they run one after the other. */

@@ -18,7 +18,7 @@ import { AyesError, asAyesError } from "../../../api/errors.js";
 import { poll } from "../../../async/polling.js";
 import type { StepControl } from "../../../nodes/supervisor/step-control.js";
 import { compact } from "../../../support/defined-properties.js";
-import { warnOfOptions } from "../../../validation/options.js";
+import { requireOptions } from "../../../validation/options.js";
 import { requireDisk } from "../data-folder/own-disk.js";
 import { requireBytes } from "../data-folder/room-for-copy.js";
 import { waitUntilAdmitted } from "../status/serving-replicas.js";
@@ -126,7 +126,7 @@ export class NodeService implements Nodes {
   }
 
   #addressIn(call: string, options: ReplaceOptions | null): MachineAddress | undefined {
-    warnOfOptions(call, options, REPLACE_RULES);
+    requireOptions(call, options, REPLACE_RULES);
     if (options?.at === undefined || this.#options.parts.distance) return options?.at;
     throw new AyesError("invalid", "`at` does not apply, because all replicas of this cluster are on one machine", {
       next: "leave out `at`",

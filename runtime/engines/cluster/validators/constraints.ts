@@ -52,7 +52,7 @@ export type ConstraintsOptions = {
 /** For a change that lost a conflict. */
 const BACKOFF: Backoff = { firstMs: 1, maxMs: 50 };
 
-export class Constraints implements Constraining {
+export class Constraints implements Constraining<"return"> {
   readonly #options: ConstraintsOptions;
 
   constructor(options: ConstraintsOptions) {

@@ -19,7 +19,7 @@ export function proposalOf({ txn, operations, checks }: Consider, node: NodeId):
     const life = ttlMs !== undefined ? { ttlMs } : expiresAt !== undefined && { expiresAt };
     return [shownEntry({ op, key, value: decodeValue(value), ...life })];
   });
-  const required = checks.flatMap((check): Check[] => {
+  const required = checks.flatMap((check): Check<Value>[] => {
     const ofFile = shownFileCheck(check);
     if (ofFile) return [ofFile];
     if (check.is === "rangeUnchanged") return [{ ...check, range: shownRange(check.range) }];

@@ -1,7 +1,7 @@
 /** PGlite, a PostgreSQL inside of this program, as a store that takes part in transactions. */
 
 import type { DatabaseParticipant, Decider, SchemaOption } from "../../../api/participants.js";
-import { warnOfOptions } from "../../../validation/options.js";
+import { requireOptions } from "../../../validation/options.js";
 import { call } from "../../database/library-objects.js";
 import { OpenTransactions } from "../../database/open-transactions.js";
 import type { Answer } from "../connection.js";
@@ -36,7 +36,7 @@ export function pglite<Tx extends Runs>(
   db: Pglite<Tx>,
   options: { decides?: boolean } & SchemaOption = {},
 ): DatabaseParticipant<Tx> | Decider<Tx> {
-  warnOfOptions("pglite", options, POSTGRES_RULES);
+  requireOptions("pglite", options, POSTGRES_RULES);
   const run = async (at: Runs, text: string, parameters?: string[]): Promise<Answer> =>
     (parameters ? await call(at, "query", text, parameters) : (await at.exec(text)).at(-1)) as Answer;
   const open = new OpenTransactions();

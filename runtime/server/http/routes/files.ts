@@ -1,6 +1,6 @@
 /** Routes for files: bodies stream through, and preconditions hold when a write commits. */
 
-import type { Cluster } from "../../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../api/cluster/cluster.js";
 import { AyesError } from "../../../api/errors.js";
 import type { FileStat, ListFilesQuery, StagedContent } from "../../../api/files.js";
 import type { Result, TransactOptions } from "../../../api/operations.js";
@@ -160,7 +160,11 @@ function needsStat(conditions: Preconditions, { id }: TransactOptions): boolean 
 }
 
 /** A retry under an idempotency key commits with another id, which the outcome of the key names. */
-async function isWrittenUnder(cluster: Cluster, { version }: FileStat, options: TransactOptions): Promise<boolean> {
+async function isWrittenUnder(
+  cluster: ReturningCluster,
+  { version }: FileStat,
+  options: TransactOptions,
+): Promise<boolean> {
   const { id = "" } = options;
   if (version === id || !isFromHeader(options)) return version === id;
   // Three-phase commit works without the coordinator that answers for the key.
@@ -177,7 +181,7 @@ function repeatedResult(found: FileStat, sent: Sent, type = found.type): Result 
 }
 
 async function statFor(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   conditions: Preconditions,
   path: string,
   options: TransactOptions,

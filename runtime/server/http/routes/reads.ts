@@ -2,7 +2,7 @@
 
 import { stream } from "hono/streaming";
 import type { StreamingApi } from "hono/utils/stream";
-import type { Cluster } from "../../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../api/cluster/cluster.js";
 import type {
   Entry,
   ReadOptions,
@@ -90,7 +90,7 @@ function flagOf(text: string | undefined): boolean | string | undefined {
 
 type PageBody = { entries: object[]; next?: SnapshotScan };
 
-function lookWith(cluster: Cluster, options: ReadOptions, values: boolean) {
+function lookWith(cluster: ReturningCluster, options: ReadOptions, values: boolean) {
   return async (query: ScanQuery): Promise<PageBody> => {
     if (values) return pageBody(await cluster.scan(query, options));
     const { keys, next, ...page } = await cluster.keys(query, options);

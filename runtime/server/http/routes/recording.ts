@@ -1,7 +1,7 @@
 /** The route for recordings: one entry a line, from now until the client has enough. */
 
 import { stream } from "hono/streaming";
-import type { Cluster } from "../../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../api/cluster/recording.js";
 import { lineOf } from "../../../engines/cluster/tracing/recording-format.js";
 import { noteStream } from "../http-traffic.js";
@@ -27,7 +27,7 @@ export const recordingRoutes: readonly Route[] = [
   },
 ];
 
-function linesOf(request: Request, cluster: Cluster): Response {
+function linesOf(request: Request, cluster: ReturningCluster): Response {
   const lines: string[] = [];
   const share = shareOf(request);
   // A recording must have no gap, so it ends when its backlog has no room.

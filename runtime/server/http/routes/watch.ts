@@ -2,7 +2,7 @@
 
 import { streamSSE } from "hono/streaming";
 import type { StreamingApi } from "hono/utils/stream";
-import type { Cluster } from "../../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../api/cluster/cluster.js";
 import { AyesError, isTransient } from "../../../api/errors.js";
 import type { ChangesPage, ChangesQuery, WatchEvent, WatchOptions } from "../../../api/watches.js";
 import { compact } from "../../../support/defined-properties.js";
@@ -40,7 +40,7 @@ function encoded(event: WatchEvent): Uint8Array {
 }
 
 /** The header of a browser that reconnects says where it was; that is newer than what its address says. */
-async function watchIn(request: Request, cluster: Cluster): Promise<WatchOptions> {
+async function watchIn(request: Request, cluster: ReturningCluster): Promise<WatchOptions> {
   const query = queryOf(request, [...namesOf("prefix"), "since", "replica"]);
   const { since, replica } = query;
   const hasKey = probeOf(cluster, compact({ replica }));
@@ -50,7 +50,7 @@ async function watchIn(request: Request, cluster: Cluster): Promise<WatchOptions
 }
 
 /** An `EventSource` gives up after any status but 200, so a stream that resumes waits for a busy cluster after it has opened. */
-function firstPage(cluster: Cluster, options: WatchOptions): Promise<ChangesPage> {
+function firstPage(cluster: ReturningCluster, options: WatchOptions): Promise<ChangesPage> {
   const { since } = options;
   if (since === undefined) return cluster.changes(options);
   // With a position, the deadline is also how long the call waits for a change.
@@ -61,7 +61,7 @@ function firstPage(cluster: Cluster, options: WatchOptions): Promise<ChangesPage
 }
 
 /** Bad input is an answer of its own. What goes wrong later is an event `error`, and the end. */
-async function eventsFrom(request: Request, cluster: Cluster, options: WatchOptions): Promise<Response> {
+async function eventsFrom(request: Request, cluster: ReturningCluster, options: WatchOptions): Promise<Response> {
   const first = [encodedPage(await firstPage(cluster, options))];
   const since = options.since ?? first[0]?.position;
   const read = async (query: ChangesQuery): Promise<EncodedPage> =>

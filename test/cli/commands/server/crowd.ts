@@ -1,7 +1,7 @@
 /** Programs that write through links and over HTTP, each key once, and remember what they were told of it. */
 
 import { Agent, request } from "node:http";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import { defaultDeadlines } from "../../../fixture.js";
@@ -17,7 +17,7 @@ export class Crowd {
   readonly strange: string[] = [];
   readonly #url: URL;
   readonly #agent = new Agent({ keepAlive: true });
-  readonly #links: Cluster[] = [];
+  readonly #links: ReturningCluster[] = [];
   #over = false;
   #writers: Promise<void>[] = [];
 
@@ -81,7 +81,7 @@ export class Crowd {
   }
 }
 
-async function byLink(link: Cluster, key: string): Promise<Told> {
+async function byLink(link: ReturningCluster, key: string): Promise<Told> {
   try {
     const result = await link.put(key, 1, { deadlineMs: 2000 });
     if (result.outcome !== "aborted") return result.outcome;

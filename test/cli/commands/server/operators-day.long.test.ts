@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, renameSync 
 import { join } from "node:path";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/client.js";
+import type { ReturningCluster } from "../../../../runtime/client.js";
 import { freePorts } from "../../../contract/ports.js";
 import { killHard } from "../../../crash/kill-hard.js";
 import { defaultDeadlines } from "../../../fixture.js";
@@ -37,7 +37,7 @@ async function start(port: string): Promise<{ server: ChildProcess; url: string 
 }
 
 /** Which keys a program hears of that never looks after its connection. */
-async function listen(cluster: Cluster, heard: string[]): Promise<void> {
+async function listen(cluster: ReturningCluster, heard: string[]): Promise<void> {
   for await (const { changes } of cluster.watch({ since: "begin" })) {
     for (const { key } of changes) heard.push(String(key));
   }

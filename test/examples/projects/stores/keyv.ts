@@ -1,17 +1,17 @@
 /** Keeps what Keyv caches, for all programs that share the store: `new Keyv({ store: new KeyvStore(cluster) })`. */
 
 import { EventEmitter } from "node:events";
-import type { ThrowingCluster, ThrowingStore } from "ayes";
+import type { Cluster, Store } from "ayes";
 import type { KeyvStoreAdapter } from "keyv";
 
 export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   readonly opts: object = {};
   /** Set by Keyv, which begins each key with it. */
   namespace?: string | undefined;
-  readonly #keys: ThrowingStore | ThrowingCluster;
+  readonly #keys: Store | Cluster;
   readonly #prefix: string;
 
-  constructor(keys: ThrowingStore | ThrowingCluster, prefix = "keyv/") {
+  constructor(keys: Store | Cluster, prefix = "keyv/") {
     super();
     this.#keys = keys;
     this.#prefix = prefix;

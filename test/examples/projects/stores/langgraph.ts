@@ -2,7 +2,7 @@
 
 import type { RunnableConfig } from "@langchain/core/runnables";
 import * as langgraph from "@langchain/langgraph-checkpoint";
-import type { Key, ThrowingCluster, ThrowingStore } from "ayes";
+import type { Cluster, Key, Store } from "ayes";
 
 /** What LangGraph's serializer has made: a type and bytes, here in base64. */
 type Packed = [type: string, bytes: string];
@@ -11,9 +11,9 @@ type Pending = { channel: string; value: Packed; path: string };
 type Place = [thread: string, namespace: string, id: string];
 
 export class Checkpoints extends langgraph.BaseCheckpointSaver {
-  readonly #keys: ThrowingStore | ThrowingCluster;
+  readonly #keys: Store | Cluster;
 
-  constructor(keys: ThrowingStore | ThrowingCluster) {
+  constructor(keys: Store | Cluster) {
     super();
     this.#keys = keys;
   }

@@ -1,9 +1,9 @@
 /** A database for all that is written over Level: `new LevelStore(cluster, "name")`. Its values are texts, or what Level makes of them. */
 
 import { AbstractIterator, type AbstractIteratorOptions, AbstractLevel } from "abstract-level";
-import type { Key, ScanQuery, ThrowingCluster, ThrowingStore } from "ayes";
+import type { Cluster, Key, ScanQuery, Store } from "ayes";
 
-type Keys = ThrowingStore | ThrowingCluster;
+type Keys = Store | Cluster;
 type Batch = ({ type: "put"; key: string; value: string } | { type: "del"; key: string })[];
 type Bounds = { gt?: string; gte?: string; lt?: string; lte?: string; reverse?: boolean; limit?: number };
 

@@ -1,7 +1,7 @@
 /** Many clients at once: who wins, who is told whom he lost to, and that nothing is counted twice. */
 
 import { settle } from "../../../../cli/prove/torture/health.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../runtime/api/operations.js";
 import { violations } from "../../../crash/invariants.js";
 import { Load } from "../../../crash/load.js";
@@ -9,7 +9,7 @@ import { defaultDeadlines, serve } from "../../../fixture.js";
 import { rounds } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 
-async function cluster(t: Test, options: Parameters<typeof defaultDeadlines.open>[0] = {}): Promise<Cluster> {
+async function cluster(t: Test, options: Parameters<typeof defaultDeadlines.open>[0] = {}): Promise<ReturningCluster> {
   const opened = await defaultDeadlines.open({ temporary: true, ...options });
   t.teardown(() => opened.close());
   return opened;
@@ -159,7 +159,7 @@ t.test("outcomes beyond the retention are expired, never wrong, and logs stay bo
   }
   const [oldest = ""] = ids;
   const newest = ids.at(-1) ?? "";
-  const check = async (from: Cluster) => {
+  const check = async (from: ReturningCluster) => {
     t.match(await from.outcome(oldest), { outcome: "expired" });
     t.match(await from.outcome(newest), { outcome: "committed" });
     t.match(await from.put("k1", "again", { id: oldest }), { outcome: "unknown", why: { code: "expired" } });

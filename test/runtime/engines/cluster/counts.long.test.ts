@@ -1,7 +1,7 @@
 /** Messages and forced writes of a transaction are what the theory says, and flushes are shared. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { NO_RESENDS, open } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { t } from "../../../tap.js";
@@ -13,7 +13,7 @@ const SILENCE_MS = 50;
 
 type Counts = { messages: number; forcedWrites: number; flushes: number };
 
-async function counts(cluster: Cluster): Promise<Counts> {
+async function counts(cluster: ReturningCluster): Promise<Counts> {
   const { nodes } = await cluster.status();
   const sum = (of: (details: Counts) => number) =>
     nodes.reduce((total, { details }) => total + (details ? of(details) : 0), 0);
@@ -21,7 +21,7 @@ async function counts(cluster: Cluster): Promise<Counts> {
 }
 
 /** What `work` cost once so many messages were sent: the last of them may follow the answer. */
-async function costOf(cluster: Cluster, messages: number, work: () => Promise<void>): Promise<Counts> {
+async function costOf(cluster: ReturningCluster, messages: number, work: () => Promise<void>): Promise<Counts> {
   const before = await counts(cluster);
   await work();
   const wanted = before.messages + messages;

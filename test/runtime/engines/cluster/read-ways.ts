@@ -12,7 +12,7 @@ import { Runner } from "../../../../cli/statements/runner.js";
 import { Session } from "../../../../cli/statements/session.js";
 import { fileReader } from "../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../cli/terminal/view.js";
-import type { Cluster } from "../../../../runtime/client.js";
+import type { ReturningCluster } from "../../../../runtime/client.js";
 import { readBackup } from "../../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 
 /** `acknowledged` is the last transaction before the read, and `fillers` is the number of other keys in `k/`. */
@@ -53,7 +53,7 @@ async function followed(pieces: AsyncIterable<unknown>, last: number): Promise<S
   };
 }
 
-export function listings(app: Cluster): Ways {
+export function listings(app: ReturningCluster): Ways {
   return {
     scan: async ({ deadlineMs }) => seenInPage(await app.scan({ prefix: "k/" }, { deadlineMs })),
     "keys(query)": async ({ deadlineMs }) => seenInPage(await app.keys({ prefix: "k/" }, { deadlineMs })),
@@ -65,7 +65,7 @@ export function listings(app: Cluster): Ways {
   };
 }
 
-export function calls(app: Cluster): Ways {
+export function calls(app: ReturningCluster): Ways {
   return {
     ...listings(app),
     get: async ({ deadlineMs }) => seenIn(await app.get("step", { deadlineMs })),
@@ -101,7 +101,7 @@ export function routes(url: string): Ways {
 }
 
 /** The statements as a script runs them, which learns only from stderr that a list is cut off. */
-export function commands(app: Cluster, flags: { json?: boolean; quiet?: boolean }): Ways {
+export function commands(app: ReturningCluster, flags: { json?: boolean; quiet?: boolean }): Ways {
   const run = async (line: string): Promise<Seen> => {
     const [out, err] = [new PassThrough(), new PassThrough()];
     const printed = Promise.all([text(out), text(err)]);
@@ -120,6 +120,6 @@ export function commands(app: Cluster, flags: { json?: boolean; quiet?: boolean 
   };
 }
 
-export function exporting(app: Cluster): Ways {
+export function exporting(app: ReturningCluster): Ways {
   return { export: async () => seenIn(await all(exported(readBackup(app.backup())))) };
 }

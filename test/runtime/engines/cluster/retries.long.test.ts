@@ -1,6 +1,6 @@
 /** Writes while nodes die and come back: what certainly did not happen is tried again, once, and nothing else is. */
 
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { LIMITS } from "../../../../runtime/api/limits.js";
 import { defaultDeadlines, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
@@ -64,7 +64,7 @@ t.test("of two clients at once the first one wins; a single client never loses",
     rivals.map(({ outcome }) => outcome).sort(),
     rivals.some(({ outcome }) => outcome === "aborted") ? ["aborted", "committed"] : ["committed", "committed"],
   );
-  const several: Cluster = await defaultDeadlines.open({ temporary: true, coordinators: 3 });
+  const several: ReturningCluster = await defaultDeadlines.open({ temporary: true, coordinators: 3 });
   t.teardown(() => several.close());
   const lost: unknown[] = [];
   for (let value = 0; value < 300; value += 1) {

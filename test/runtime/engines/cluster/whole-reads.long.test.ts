@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster, CollectionPage, CollectionQuery, OpenOptions } from "../../../../runtime/client.js";
+import type { CollectionPage, CollectionQuery, OpenOptions, ReturningCluster } from "../../../../runtime/client.js";
 import { restricted } from "../../../../runtime/server/access/restricted.js";
 import { connect, GENEROUS, open, serve, settled } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
@@ -11,13 +11,13 @@ import { calls, commands, exporting, listings, markerOf, routes, type Ways } fro
 const FAILURES = /^(blocked|timeout|unavailable|overloaded|check-failed|exit [134])$/;
 
 class Trial {
-  readonly cluster: Cluster;
+  readonly cluster: ReturningCluster;
   readonly #ways: [string, Ways[string]][];
   #begun = -1;
   #acknowledged = -1;
   fillers = 0;
 
-  constructor(cluster: Cluster, entrances: Record<string, Ways>) {
+  constructor(cluster: ReturningCluster, entrances: Record<string, Ways>) {
     this.cluster = cluster;
     this.#ways = Object.entries(entrances).flatMap(([entrance, ways]) =>
       Object.entries(ways).map(([name, way]): [string, Ways[string]] => [`${entrance} ${name}`, way]),

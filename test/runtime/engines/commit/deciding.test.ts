@@ -1,7 +1,7 @@
 /** A store that cannot promise decides for keys and files, embedded and over a connection. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import type { ThrowingCluster } from "../../../../runtime/client.js";
+import type { Cluster } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { connect, open, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
@@ -9,11 +9,11 @@ import { DecidingStore, PlainStore } from "../../participants/memory-participant
 
 type Joined = { orders: DecidingStore; cart: DecidingStore; stock: PlainStore };
 
-function embedded(_: Test, stores: Joined): Promise<ThrowingCluster<Joined>> {
+function embedded(_: Test, stores: Joined): Promise<Cluster<Joined>> {
   return open({ temporary: true, replicas: 2, aborts: "throw", stores });
 }
 
-async function connected(t: Test, stores: Joined): Promise<ThrowingCluster<Joined>> {
+async function connected(t: Test, stores: Joined): Promise<Cluster<Joined>> {
   const cluster = await open({ temporary: true, replicas: 2 });
   const serving = await serve(cluster);
   t.teardown(async () => {

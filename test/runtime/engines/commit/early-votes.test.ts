@@ -5,16 +5,16 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/client.js";
+import type { ReturningCluster } from "../../../../runtime/client.js";
 import { connect, NO_RESENDS, open, serve, settled } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
 type Scene = {
-  shop: Cluster<{ orders: PlainStore }>;
+  shop: ReturningCluster<{ orders: PlainStore }>;
   orders: PlainStore;
-  cluster: Pick<Cluster, "locks" | "decisions">;
+  cluster: Pick<ReturningCluster, "locks" | "decisions">;
 };
 
 /** Replicas that have voted hold locks. */

@@ -5,7 +5,7 @@ import { diagramOf } from "../../../../cli/diagram/diagram.js";
 import { textOf } from "../../../../cli/diagram/text.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { AyesError, type ThrowingCluster } from "../../../../runtime/client.js";
+import { AyesError, type Cluster } from "../../../../runtime/client.js";
 import { addToken } from "../../../../runtime/server/access/token-desk.js";
 import { connect, open, serve } from "../../../fixture.js";
 import { withGrowingDeadline } from "../../../limits.js";
@@ -13,7 +13,7 @@ import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 import { Deadlock, PlainStore } from "../../participants/memory-participant.js";
 
-type Shop = ThrowingCluster<{ orders: PlainStore; stock: PlainStore }>;
+type Shop = Cluster<{ orders: PlainStore; stock: PlainStore }>;
 type Scene = { shop: Shop; orders: PlainStore; stock: PlainStore };
 
 /** Long enough for all else that a function does, also on a busy machine. */

@@ -1,7 +1,7 @@
 /** Decisions and keys in etcd while its members die, hang and lose answers, and while programs sleep. */
 
 import { poll, until } from "../../../../cli/terminal/polling.js";
-import type { AyesError, EtcdUrl, Store } from "../../../../runtime/client.js";
+import type { AyesError, EtcdUrl, ReturningStore } from "../../../../runtime/client.js";
 import { defaultDeadlines } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
@@ -9,7 +9,12 @@ import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
 /** Adds to one key from several sides, and requires that what was told is true. */
-async function requireSums(t: Test, store: Store, key: string, meanwhile: () => Promise<unknown>): Promise<void> {
+async function requireSums(
+  t: Test,
+  store: ReturningStore,
+  key: string,
+  meanwhile: () => Promise<unknown>,
+): Promise<void> {
   let committed = 0;
   let isOver = false;
   const add = async () => {
@@ -114,7 +119,7 @@ t.test("a program sleeps for longer than its lease", { skip: NO_ETCD }, async (t
   t.teardown(() => shop.close());
   const client = server.client();
   t.teardown(() => client.close());
-  let others: Store[] = [];
+  let others: ReturningStore[] = [];
   stock.trouble.set("promise", async () => {
     stock.trouble.delete("promise");
     await until("the other store has promised", () => orders.promises.size === 1);

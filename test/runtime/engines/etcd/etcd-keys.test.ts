@@ -5,7 +5,7 @@ import { exportedFrom } from "../../../../cli/commands/export/of-store.js";
 import { Importer, type Target } from "../../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../../cli/commands/import/objects.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { EtcdUrl, Store, Transaction } from "../../../../runtime/client.js";
+import type { EtcdUrl, ReturningStore, Transaction } from "../../../../runtime/client.js";
 import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { runAyes } from "../../../cli/ayes.js";
@@ -112,7 +112,7 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
     const move = (lines: AsyncIterable<string>, to: Target) => new Importer(to, 0).run(objectsIn(Readable.from(lines)));
     t.match(await move(exported(readBackup(cluster.backup())), target), { keys: 151 });
     // A cluster is a store, too.
-    const lastIn = async (store: Store) => (await store.get(["n", 149])).value;
+    const lastIn = async (store: ReturningStore) => (await store.get(["n", 149])).value;
     t.same(await lastIn(target), 149);
     await cluster.transact([
       ...operations.map(({ key }) => ({ op: "del", key }) as const),

@@ -1,8 +1,8 @@
 /** Starts a database or etcd for tests of files, and looks at what it stores without Ayes. */
 
 import { join as joinPath } from "node:path";
-import * as current from "../../../../runtime/client.js";
-import { generous } from "../../../fixture.js";
+import type { ReturningStore } from "../../../../runtime/client.js";
+import { library as current, generous, type Library } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { type Kind, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
@@ -14,7 +14,7 @@ export const PLACES = { ...SKIP, SQLite: NO_SQLITE, etcd: NO_ETCD };
 export type Place = {
   url: string;
   /** The caller closes the store. */
-  open(library?: typeof current): Promise<current.Store>;
+  open(library?: Library): Promise<ReturningStore>;
   /** The number of stored keys of one kind. */
   count(kind: "chunk" | "content" | "content-header" | "content-tombstone"): Promise<number>;
 };

@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { newId, newIdNamed } from "../../../../runtime/encoding/ids.js";
 import type { Greeting, Reply } from "../../../../runtime/engines/remote/wire-format.js";
@@ -22,7 +22,7 @@ t.teardown(async () => {
 });
 
 /** A replica's prepare record names the attempt of a coordinator, or 0 if the client has counted the votes. */
-async function wasCounted(txn: string, of: Cluster = cluster): Promise<boolean> {
+async function wasCounted(txn: string, of: ReturningCluster = cluster): Promise<boolean> {
   const records = async () =>
     ((await of.log("n1", 1000)) as { txn?: string; attempt?: number }[]).filter((record) => record.txn === txn);
   await until(`the replica has logged ${txn}`, async () => (await records()).length > 0);

@@ -3,7 +3,7 @@
 import { request } from "node:http";
 import type { Socket } from "node:net";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
 import { FrameReader } from "../../../../runtime/network/frames.js";
@@ -13,7 +13,7 @@ import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { type Test, t } from "../../../tap.js";
 
 /** One real cluster, served. */
-export type LinkSession = { cluster: Cluster; serving: Serving };
+export type LinkSession = { cluster: ReturningCluster; serving: Serving };
 
 /** Opens and serves a cluster until the test file ends. */
 export async function startLinks(): Promise<LinkSession> {
@@ -32,14 +32,14 @@ export function passing(ms: number): Promise<void> {
 }
 
 /** A link that ends with its test. */
-export async function linked(t: Test, url: string): Promise<Cluster> {
+export async function linked(t: Test, url: string): Promise<ReturningCluster> {
   const link = await connectLink(url);
   t.teardown(() => link.close());
   return link;
 }
 
 /** Resolves when a link knows that it has no connection, and why: a call that does not leave then says so. */
-export async function hasNoticed(link: Cluster, why = /./): Promise<void> {
+export async function hasNoticed(link: ReturningCluster, why = /./): Promise<void> {
   const isRefused = async () => {
     const { code, message } = await link.get("a", { deadlineMs: 50 }).then(
       () => ({ code: "", message: "" }),
@@ -51,7 +51,10 @@ export async function hasNoticed(link: Cluster, why = /./): Promise<void> {
 }
 
 /** A link through a proxy. Both end with the test. */
-export async function linkedThroughProxy(t: Test, port: number): Promise<{ link: Cluster; proxy: FaultProxy }> {
+export async function linkedThroughProxy(
+  t: Test,
+  port: number,
+): Promise<{ link: ReturningCluster; proxy: FaultProxy }> {
   const proxy = await FaultProxy.to(port);
   t.teardown(() => proxy.close());
   return { link: await linked(t, proxy.url), proxy };

@@ -1,7 +1,7 @@
 /** A client sends a call if it has a connection, and never sends a write that has ended while it had none. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { changeTokens, readTokens } from "../../../../runtime/engines/cluster/data-folder/token-file.js";
 import { connect } from "../../../fixture.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
@@ -11,14 +11,14 @@ import { hasNoticed } from "./link-session.js";
 
 const { cluster, folder, serving, secrets } = await GuardedCluster.start();
 
-async function connected(t: Test, url: string): Promise<Cluster> {
+async function connected(t: Test, url: string): Promise<ReturningCluster> {
   const client = await connect(url, { token: secrets.client });
   t.teardown(() => client.close());
   return client;
 }
 
 /** Calls leave in order. So when a later write has committed, an earlier one that was sent has locked its key, and the read waits for it. */
-async function valueAfterLaterWrite(client: Cluster, key: string): Promise<unknown> {
+async function valueAfterLaterWrite(client: ReturningCluster, key: string): Promise<unknown> {
   const isCommitted = async (): Promise<boolean> =>
     (await client.put("later", 1).catch(() => undefined))?.outcome === "committed";
   await until("a later write commits", isCommitted, 120_000);

@@ -2,7 +2,7 @@
 
 import type { Random } from "../../../../cli/prove/simulation/random.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Group, Stores, Transaction } from "../../../../runtime/client.js";
+import type { ReturningStore, Stores, Transaction } from "../../../../runtime/client.js";
 import { defaultDeadlines, GENEROUS } from "../../../fixture.js";
 import type { Database, Kind } from "../../../servers/sql-servers.js";
 import { PlainStore } from "../../participants/memory-participant.js";
@@ -18,7 +18,7 @@ type Late = { key: string; end(commits: boolean): Promise<boolean> };
 export class History {
   readonly counts: Counts = Object.fromEntries(KEYS.map((key) => [key, 0]));
   readonly starts: Start[] = [];
-  readonly shops: Group<Stores>[] = [];
+  readonly shops: ReturningStore<Stores>[] = [];
   readonly #kind: Kind;
   readonly #database: Database;
   readonly #random: Random;
@@ -94,7 +94,7 @@ export class History {
       t.add(key, 1);
     };
     // Another process overrules a transaction that stays prepared for long. Then it counts as aborted.
-    const ending = (this.shops[0] as Group<Stores>).transaction(work, { ...GENEROUS, maxAttempts: 1 });
+    const ending = (this.shops[0] as ReturningStore<Stores>).transaction(work, { ...GENEROUS, maxAttempts: 1 });
     const isNew = ({ txn }: { txn: string }) => !earlier.includes(txn);
     await until("the keys are prepared", async () => !!vote && (await this.#keys.prepared()).some(isNew));
     const end = async (commits: boolean) => {

@@ -2,7 +2,7 @@
 
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Group, Stores, WatchEvent } from "../../../../runtime/client.js";
+import type { ReturningStore, Stores, WatchEvent } from "../../../../runtime/client.js";
 import { rounds, seeds } from "../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
@@ -13,7 +13,12 @@ const STEPS = 70;
 const totalOf = (counts: Counts) => Object.values(counts).reduce((sum, count) => sum + count, 0);
 
 /** Reads pages until one is empty. Each call has the shortest deadline, which must be enough to pass a gap. */
-async function eventsSince(shop: Group<Stores>, position: string, limit: number, count: number): Promise<WatchEvent[]> {
+async function eventsSince(
+  shop: ReturningStore<Stores>,
+  position: string,
+  limit: number,
+  count: number,
+): Promise<WatchEvent[]> {
   const events: WatchEvent[] = [];
   let since = position;
   await until(`${count} events have come`, async () => {

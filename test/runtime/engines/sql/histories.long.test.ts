@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkHistory } from "../../../../cli/prove/history/check.js";
 import { HistoryRecorder, type Micro, type Request } from "../../../../cli/prove/history/history.js";
-import type { Store, Value } from "../../../../runtime/client.js";
+import type { ReturningStore, Value } from "../../../../runtime/client.js";
 import { nextRandom } from "../../../random.js";
 import { rounds } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -36,7 +36,7 @@ function requestWith(value: number): Request {
 }
 
 /** Resolves with how it ended, and what it has read. */
-async function send(shop: Store, request: Request): Promise<{ outcome: string; value?: unknown }> {
+async function send(shop: ReturningStore, request: Request): Promise<{ outcome: string; value?: unknown }> {
   if (request.f === "get") return { outcome: "committed", value: (await shop.get(request.key)).value };
   if (request.f === "put") return shop.put(request.key, request.value as Value);
   if (request.f === "delete") return shop.del(request.key);

@@ -1,8 +1,8 @@
 /** A process of 0.11.0 and one of this checkout share a database, as they do during a rolling deploy. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import * as current from "../../../../runtime/client.js";
-import { generous } from "../../../fixture.js";
+import type { ReturningStore, Stores } from "../../../../runtime/client.js";
+import { library as current, generous } from "../../../fixture.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
@@ -25,7 +25,7 @@ for (const kind of sampledKinds("MariaDB")) {
     for (const [name, releases] of Object.entries(pairs)) {
       await t.test(name, async (t) => {
         const database = await server.database();
-        const shops: current.Group<current.Stores>[] = [];
+        const shops: ReturningStore<Stores>[] = [];
         for (const release of releases) {
           const shop = await generous(release.join)({ db: database.store({}, false, release) });
           t.teardown(() => shop.close());

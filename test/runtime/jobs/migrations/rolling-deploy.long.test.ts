@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { type Job, postgres, type Store } from "../../../../runtime/client.js";
+import { type Job, postgres, type ReturningStore } from "../../../../runtime/client.js";
 import { numbers } from "../../../contract/jobs/scene.js";
 import { generous, join } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
@@ -26,7 +26,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
       joinNew: () => join({ db: postgres(pool()) }),
     };
   };
-  const commits = async (app: Store) =>
+  const commits = async (app: ReturningStore) =>
     (await app.scan({ prefix: "ran/", limit: 1000 })).entries.map(({ value }) => value);
 
   await t.test("a job that 0.11.0 is running ends there, before the next jobs of its group", async (t) => {
@@ -147,7 +147,8 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
   await t.test("each job commits once while 0.11.0 sends and runs jobs throughout the migration", async (t) => {
     const { database, joinOld, joinNew } = await restricted(t);
     await using old = await joinOld();
-    const work = (app: Store) => app.work<string>("mails", (job) => job.transaction((t) => t.add(job.data, 1)));
+    const work = (app: ReturningStore) =>
+      app.work<string>("mails", (job) => job.transaction((t) => t.add(job.data, 1)));
     let [sent, isSending] = [0, true];
     const send = async (): Promise<void> => {
       const options = [{}, { id: `job ${sent}` }, { group: "g" }, { delayMs: 20 }][sent % 4];

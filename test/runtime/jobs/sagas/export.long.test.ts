@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import type { Job, Store } from "../../../../runtime/client.js";
+import type { Job, ReturningStore } from "../../../../runtime/client.js";
 import { runAyes } from "../../../cli/ayes.js";
 import { join, open, serve } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
@@ -37,7 +37,7 @@ t.test("sagas continue", { skip: SKIP.PostgreSQL }, async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1 });
   const serving = await serve(cluster);
   t.teardown(() => serving.close());
-  await using app = (await join({ db: source.store() })) as Store;
+  await using app = (await join({ db: source.store() })) as ReturningStore;
   const keys: string[] = [];
   const [started, gate] = [deferred(), deferred()];
   for (const id of IDS.slice(0, 3)) await app.queue("checkout").send(null, { id });
@@ -52,9 +52,9 @@ t.test("sagas continue", { skip: SKIP.PostgreSQL }, async (t) => {
   await app.transaction((t) => t.notify("checkout", "notified", "review", "before"));
   await copy(source.url, serving.url).finally(() => gate.resolve());
   await copy(serving.url, target.url);
-  await using restored = (await join({ db: target.store() })) as Store;
+  await using restored = (await join({ db: target.store() })) as ReturningStore;
 
-  for (const store of [cluster as Store, restored]) {
+  for (const store of [cluster as ReturningStore, restored]) {
     const queue = store.queue("checkout");
     t.match(await queue.get("running"), { state: "waiting", steps: [{ state: "done" }, { state: "started" }] });
     for (const id of ["waits", "running"]) await queue.notify(id, "review", "after");

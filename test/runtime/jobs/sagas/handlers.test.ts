@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import type { Job, Store } from "../../../../runtime/client.js";
+import type { Job, ReturningStore } from "../../../../runtime/client.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { digest, headKey, runOf, stepKey } from "../../../../runtime/jobs/sagas/layout.js";
 import { open } from "../../../fixture.js";
@@ -161,7 +161,7 @@ scenario("a parent finds a child that has ended without reporting to it", async 
 
 t.test("idempotency keys include the installation, except for the sagas of an earlier release", async (t) => {
   await using upgraded = await open({ temporary: true, replicas: 1 });
-  const hasOldKey = async (store: Store, id: string, hasBegun: boolean): Promise<boolean> => {
+  const hasOldKey = async (store: ReturningStore, id: string, hasBegun: boolean): Promise<boolean> => {
     const s = new Scene([store, store]);
     await s.queue.send(null, { id });
     await s.queue.drain((job) => job.retryAfter(HOUR_MS));

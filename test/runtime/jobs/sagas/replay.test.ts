@@ -5,7 +5,7 @@ import { Random } from "../../../../cli/prove/simulation/random.js";
 import { PATIENCE_MS } from "../../../../cli/terminal/polling.js";
 import { TIMED_OUT, within } from "../../../../runtime/async/deadline.js";
 import { type Deferred, deferred } from "../../../../runtime/async/deferred.js";
-import type { Job, Store, StoreTransaction } from "../../../../runtime/client.js";
+import type { Job, ReturningStore, StoreTransaction } from "../../../../runtime/client.js";
 import { open } from "../../../fixture.js";
 import { rounds, seeds } from "../../../sample.js";
 import { t } from "../../../tap.js";
@@ -18,7 +18,7 @@ const WORK = { maxAttempts: 1, leaseMs: PATIENCE_MS };
 type Gate = { opened: Deferred<void>; seen: Deferred<void>; isOver: boolean };
 
 class Play {
-  readonly #app: Store;
+  readonly #app: ReturningStore;
   readonly #queue: string;
   readonly #gates = new Map<string, Gate>();
   readonly #reached = new Set<string>();
@@ -26,7 +26,7 @@ class Play {
   /** Opens all gates: at the end of the script, or when a run has left it. */
   readonly #ended = deferred();
 
-  constructor(app: Store, queue: string) {
+  constructor(app: ReturningStore, queue: string) {
     this.#app = app;
     this.#queue = queue;
   }

@@ -1,15 +1,15 @@
 /** Workers of the last release leave trees of sagas unfinished, or run them next to workers of this checkout. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import * as current from "../../../../runtime/client.js";
-import { generous } from "../../../fixture.js";
+import type * as ayes from "../../../../runtime/client.js";
+import { library as current, generous, type Library } from "../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
 import "../warnings.js";
 
-type Job = current.Job<string>;
-type Store = current.Store;
+type Job = ayes.Job<string>;
+type Store = ayes.ReturningStore;
 
 const FILES = ["a", "b", "c"];
 const QUEUES = ["roots", "parts", "undos"] as const;
@@ -66,7 +66,7 @@ const EFFECTS: Record<string, string[]> = {
   undone: ["pay", "reserve", "restock"],
 };
 
-function count(t: current.StoreTransaction, effect: string): void {
+function count(t: ayes.StoreTransaction, effect: string): void {
   t.add(`effect ${effect}`, 1);
 }
 
@@ -81,7 +81,7 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
   const server = await startSqlServer(t, "PostgreSQL");
   const joinBoth = async (t: Test): Promise<[Store, Store]> => {
     const database = await server.database();
-    const join = async (release: typeof current): Promise<Store> => {
+    const join = async (release: Library): Promise<Store> => {
       const app = (await generous(release.join)({ db: database.store({}, false, release) })) as Store;
       t.teardown(() => app.close());
       await app.put("joined", true);

@@ -1,10 +1,11 @@
 /** Two instances of an application with a queue for sagas and one for compensations. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import type { JobInfo, Queue, Store, Undoing } from "../../../../runtime/client.js";
+import type { JobInfo, ReturningStore, Undoing } from "../../../../runtime/client.js";
 import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { type Head, headsOf, runOf } from "../../../../runtime/jobs/sagas/layout.js";
+import type { ReturningQueue } from "../../../fixture.js";
 import type { Test } from "../../../tap.js";
 
 export const HOUR_MS = 3_600_000;
@@ -16,16 +17,16 @@ let scenes = 0;
 
 export class Scene {
   readonly name = `saga-${++scenes}`;
-  readonly app: Store;
-  readonly other: Store;
-  readonly queue: Queue;
-  readonly remote: Queue;
-  readonly undos: Queue;
+  readonly app: ReturningStore;
+  readonly other: ReturningStore;
+  readonly queue: ReturningQueue;
+  readonly remote: ReturningQueue;
+  readonly undos: ReturningQueue;
   /** The queues of children, and of their children. */
-  readonly parts: Queue;
-  readonly leaves: Queue;
+  readonly parts: ReturningQueue;
+  readonly leaves: ReturningQueue;
 
-  constructor([app, other]: readonly [Store, Store]) {
+  constructor([app, other]: readonly [ReturningStore, ReturningStore]) {
     this.app = app;
     this.other = other;
     this.queue = app.queue(this.name);

@@ -1,6 +1,6 @@
 /** Runs the cases for sagas with children in every engine, and counts the commits that cancel a large fan-out. */
 
-import type { Job, Store } from "../../../../runtime/client.js";
+import type { Job, ReturningStore } from "../../../../runtime/client.js";
 import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { entriesOf } from "../../../../runtime/jobs/key-requests.js";
@@ -27,7 +27,7 @@ const allCases: Shared = async (t, programs, share) => {
 everywhere(t, "trees", allCases, DATABASES);
 
 /** Resolves with the transactions that have last written the keys of these kinds. */
-async function cancelFanOut(t: Test, app: Store, kinds: readonly string[]): Promise<Set<string>> {
+async function cancelFanOut(t: Test, app: ReturningStore, kinds: readonly string[]): Promise<Set<string>> {
   const s = new Scene([app, app]);
   const root = (job: Job) =>
     Promise.all(Array.from({ length: CHILDREN }, (_, n) => job.child(`${n}`, s.parts, n, s.undo(n))));
@@ -46,13 +46,13 @@ async function cancelFanOut(t: Test, app: Store, kinds: readonly string[]): Prom
 
 t.test("a few commits cancel 1,000 children in a cluster", async (t) => {
   await using app = await open({ temporary: true, replicas: 1 });
-  const { size } = await cancelFanOut(t, app as Store, ["cancelled", "saga", "step"]);
+  const { size } = await cancelFanOut(t, app as ReturningStore, ["cancelled", "saga", "step"]);
   t.ok(size <= 20, `${size} commits`);
 });
 
 t.test("a few commits cancel 1,000 children in PostgreSQL", { skip: SKIP.PostgreSQL }, async (t) => {
   const database = await (await startSqlServer(t, "PostgreSQL")).database();
-  await using app = (await join({ db: database.store() })) as Store;
+  await using app = (await join({ db: database.store() })) as ReturningStore;
   const { size } = await cancelFanOut(t, app, ["saga", "step"]);
   const rows = await database.query("select distinct xmin::text from ayes_jobs where state = 'cancelled'");
   t.ok(size + rows.length <= 10, `${size} commits of keys, and ${rows.length} of jobs`);

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import type { Store } from "../../../../runtime/client.js";
+import type { ReturningStore } from "../../../../runtime/client.js";
 import { runAyes } from "../../../cli/ayes.js";
 import { join, open, serve } from "../../../fixture.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
@@ -18,7 +18,7 @@ const HOUR_MS = 3_600_000;
 const IDS = ["done", "failed", "retrying", "cancelled", "delayed", "urgent", "bytes", "g1", "g2", "g3"];
 
 /** Leaves two handlers running until `gate` resolves. Resolves with the id of a plain job. */
-async function fill(app: Store, gate: Promise<void>): Promise<string> {
+async function fill(app: ReturningStore, gate: Promise<void>): Promise<string> {
   const queue = app.queue("mails");
   const send = (id: string, options = {}) => queue.send(id, { id, ...options });
   await send("forgotten");
@@ -49,7 +49,7 @@ async function fill(app: Store, gate: Promise<void>): Promise<string> {
   return sent.outcome === "committed" ? sent.value : "";
 }
 
-async function check(t: Test, app: Store, ids: readonly string[], expected: unknown): Promise<void> {
+async function check(t: Test, app: ReturningStore, ids: readonly string[], expected: unknown): Promise<void> {
   const queue = app.queue("mails");
   for (const id of ["forgotten", "done", "urgent"]) await queue.send("duplicate", { id });
   t.strictSame(await Promise.all(ids.map((id) => queue.get(id))), expected);
@@ -59,7 +59,7 @@ async function check(t: Test, app: Store, ids: readonly string[], expected: unkn
   t.strictSame(await queue.counts(), counts);
 }
 
-async function run(t: Test, app: Store): Promise<void> {
+async function run(t: Test, app: ReturningStore): Promise<void> {
   const queue = app.queue("mails");
   const seen: string[] = [];
   const drain = () =>
@@ -93,7 +93,7 @@ for (const kind of sampledKinds("MariaDB")) {
     await using cluster = await open({ temporary: true, replicas: 1 });
     const serving = await serve(cluster);
     t.teardown(() => serving.close());
-    await using app = (await join({ db: source.store() })) as Store;
+    await using app = (await join({ db: source.store() })) as ReturningStore;
     const gate = deferred<void>();
     const ids = [...IDS, await fill(app, gate.promise)];
     const expected = await Promise.all(ids.map((id) => app.queue("mails").get(id)));
@@ -105,7 +105,7 @@ for (const kind of sampledKinds("MariaDB")) {
     t.equal(await rows(), 14, "the import has moved the jobs into the table");
     t.match(await runAyes(folder, ["import", "jobs.jsonl", "--url", target.url]), { code: 0 });
     t.equal(await rows(), 14, "a second import repeats no job");
-    await using restored = (await join({ db: target.store() })) as Store;
+    await using restored = (await join({ db: target.store() })) as ReturningStore;
     await check(t, restored, ids, expected);
     for (const store of [cluster, restored]) await run(t, store);
   });

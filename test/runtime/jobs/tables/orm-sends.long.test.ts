@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { ThrowingStore } from "../../../../runtime/client.js";
+import type { Store } from "../../../../runtime/client.js";
 import { HAS_LIBRARIES } from "../../../combinations/client.js";
 import { ORMS, type OrmClient, ormsOn } from "../../../combinations/orm-clients.js";
 import { createDatabase, type OwnedDatabase } from "../../../combinations/provisioning.js";
@@ -18,7 +18,7 @@ type Scene = {
   name: string;
   client: OrmClient;
   owned: OwnedDatabase;
-  queue: ReturnType<ThrowingStore["queue"]>;
+  queue: ReturnType<Store["queue"]>;
   send(id: string, transaction: object): Promise<unknown>;
   /** Resolves with the data of the jobs that were committed since its last call. */
   drained(): Promise<unknown[]>;

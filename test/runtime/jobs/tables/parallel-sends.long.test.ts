@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { type CustomParticipant, postgres, type Store, sqlite } from "../../../../runtime/client.js";
+import { type CustomParticipant, postgres, type ReturningStore, sqlite } from "../../../../runtime/client.js";
 import type { DecidingAdapter } from "../../../../runtime/participants/database/adapter.js";
 import { defaultDeadlines } from "../../../fixture.js";
 import { type Database, type Handle, SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
@@ -11,7 +11,7 @@ import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 import { begin, drained, numbers } from "./scene.js";
 
-type App = Pick<Store, "send" | "queue">;
+type App = Pick<ReturningStore, "send" | "queue">;
 
 async function appOn(t: Test, database: Database, pool: object = {}): Promise<App> {
   const app = await defaultDeadlines.join({ db: database.store(pool, true) }, { log: () => undefined });

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { postgres, type ThrowingStore } from "../../../../runtime/client.js";
+import { postgres, type Store } from "../../../../runtime/client.js";
 import { call } from "../../../../runtime/participants/database/library-objects.js";
 import { type Client as Application, HAS_LIBRARIES, type Library } from "../../../combinations/client.js";
 import { ORMS } from "../../../combinations/orm-clients.js";
@@ -26,7 +26,7 @@ const UNDO = new Error("roll back");
 const skip = NO_POSTGRES || skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
 
 /** The result resolves with the queues that were announced since its last call. Notifications arrive in order, so a marker ends the list. */
-async function listen(t: Test, { options }: PostgresServer, app: ThrowingStore): Promise<() => Promise<string[]>> {
+async function listen(t: Test, { options }: PostgresServer, app: Store): Promise<() => Promise<string[]>> {
   const listener = new Client(options);
   const heard: string[] = [];
   listener.on("notification", ({ payload = "" }) =>

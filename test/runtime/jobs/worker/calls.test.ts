@@ -3,25 +3,31 @@
 import { z } from "zod";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import type { FailureNotice, Queue, Store, TrySendOptions } from "../../../../runtime/client.js";
+import type { FailureNotice, ReturningStore, TrySendOptions } from "../../../../runtime/client.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { takeTickets } from "../../../../runtime/jobs/tickets.js";
+import type { ReturningQueue } from "../../../fixture.js";
 import { contains, type Test, t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
 import { everywhere, type Shared } from "../shops.js";
 import { takeWarning } from "../warnings.js";
 
-type Scene = { app: Store; other: Store; queue: Queue; remote: Queue };
+type Scene = { app: ReturningStore; other: ReturningStore; queue: ReturningQueue; remote: ReturningQueue };
 
 const { signal } = new AbortController();
 
-async function tried(app: Store, queue: string, data: number, options: TrySendOptions): Promise<string | undefined> {
+async function tried(
+  app: ReturningStore,
+  queue: string,
+  data: number,
+  options: TrySendOptions,
+): Promise<string | undefined> {
   const ended = await app.queue(queue).trySend(data, options);
   if (ended.outcome !== "committed") throw new Error(`the send has not committed: ${ended.why.detail}`);
   return ended.value;
 }
 
-async function drained(queue: Queue): Promise<unknown[]> {
+async function drained(queue: ReturningQueue): Promise<unknown[]> {
   const seen: unknown[] = [];
   await queue.drain((job) => void seen.push(job.data), { concurrency: 1 });
   return seen;
@@ -147,8 +153,9 @@ const CASES: Record<string, (t: Test, scene: Scene) => Promise<void>> = {
   async "keepFailedMs spares what a saga needs"(t, { app, queue }) {
     const [undos, children] = [app.queue(`${queue.name}-undos`), app.queue(`${queue.name}-children`)];
     const options = { keepFailedMs: 0 };
-    const failAll = (some: Queue) => some.drain((job) => job.fail("no"), options);
-    const failed = async (some: Queue) => (await some.list({ state: "failed" })).map(({ data }) => data).sort();
+    const failAll = (some: ReturningQueue) => some.drain((job) => job.fail("no"), options);
+    const failed = async (some: ReturningQueue) =>
+      (await some.list({ state: "failed" })).map(({ data }) => data).sort();
     const runParents = () =>
       queue.drain(async (job) => {
         if (job.id === "parent") return job.child("c", children.name, "child").catch(() => "caught");

@@ -6,7 +6,7 @@
 import { truncateSync } from "node:fs";
 import { permutations } from "../../../../cli/prove/exploration/symmetry.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { defaultDeadlines } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
@@ -20,14 +20,14 @@ type Orders = {
 };
 
 class Ordeal {
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #acknowledged = new Map<string, number>();
   readonly advised = new Set<string>();
   /** Orders begin alike: what was advised in a state is done there once. */
   readonly #seen = new Set<string>();
   #writes = 0;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ReturningCluster) {
     this.#cluster = cluster;
   }
 
@@ -64,7 +64,7 @@ class Ordeal {
   }
 }
 
-async function play(t: Test, cluster: Cluster, ordeal: Ordeal, orders: Orders): Promise<void> {
+async function play(t: Test, cluster: ReturningCluster, ordeal: Ordeal, orders: Orders): Promise<void> {
   const { failing, returning, damaged } = orders;
   const { data } = await cluster.status();
   await ordeal.write();

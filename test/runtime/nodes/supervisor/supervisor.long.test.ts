@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { SETTINGS } from "../../../../actors/waits/timeouts.js";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { NodeStatus } from "../../../../runtime/api/cluster/status.js";
 import { RemoteControl } from "../../../../runtime/nodes/control.js";
 import type { Exit, Host, HostEvents } from "../../../../runtime/nodes/hosts/host.js";
@@ -30,14 +30,14 @@ const SPEC: NodeSpec = {
 async function clusterOf(
   t: Test,
   hosts: "threads" | "processes" = "threads",
-): Promise<{ data: string; cluster: Cluster }> {
+): Promise<{ data: string; cluster: ReturningCluster }> {
   const data = temporaryFolder(t);
   const cluster = await defaultDeadlines.open({ data, hosts, chaos: true });
   t.teardown(() => cluster.close());
   return { data, cluster };
 }
 
-async function state(cluster: Cluster, node: string): Promise<NodeStatus> {
+async function state(cluster: ReturningCluster, node: string): Promise<NodeStatus> {
   return nodeOf(await cluster.status(), node);
 }
 

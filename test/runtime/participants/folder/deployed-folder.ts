@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { FolderStatus } from "../../../../runtime/api/folders.js";
 import type { TransactionFunction } from "../../../../runtime/api/transactions.js";
 import type { OpenOptions } from "../../../../runtime/client.js";
@@ -15,7 +15,7 @@ export const text = (...path: string[]) => readFileSync(join(...path), "utf8");
 export async function siteIn(
   t: Test,
   options: OpenOptions = {},
-): Promise<{ cluster: Cluster; data: string; dir: string }> {
+): Promise<{ cluster: ReturningCluster; data: string; dir: string }> {
   const [data, dir] = [temporaryFolder(t), temporaryFolder(t)];
   for (const name of ["a", "b", "c"]) writeFileSync(join(dir, name), "old");
   const cluster = await reopen(t, data, options);
@@ -23,7 +23,7 @@ export async function siteIn(
   return { cluster, data, dir };
 }
 
-export async function reopen(t: Test, data: string, options: OpenOptions = {}): Promise<Cluster> {
+export async function reopen(t: Test, data: string, options: OpenOptions = {}): Promise<ReturningCluster> {
   const settings = { inquireAfterMs: 50, resendAfterMs: 50 };
   const cluster = await defaultDeadlines.open({ data, replicas: 2, chaos: true, settings, ...options });
   t.teardown(() => cluster.close());
@@ -38,4 +38,4 @@ export const deploy: TransactionFunction<void> = async (t) => {
   t.put("deployed", true);
 };
 
-export const status = async (cluster: Cluster) => (await cluster.folders.list())[0] as FolderStatus;
+export const status = async (cluster: ReturningCluster) => (await cluster.folders.list())[0] as FolderStatus;

@@ -5,13 +5,13 @@ import { existsSync, lstatSync, mkdirSync, readFileSync, rmSync, symlinkSync, wr
 import { chmod, readdir, rename, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { TransactionFolder } from "../../../../runtime/api/folders.js";
 import { connect, open, serve } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 
-const cluster: Cluster = await open({ temporary: true, replicas: 2 });
+const cluster: ReturningCluster = await open({ temporary: true, replicas: 2 });
 t.teardown(() => cluster.close());
 
 let count = 0;

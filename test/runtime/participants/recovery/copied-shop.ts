@@ -5,7 +5,7 @@ import { join as joinPath } from "node:path";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import type { BranchId, PreparedBranch } from "../../../../runtime/api/participants.js";
-import { type Cluster, mysql, postgres } from "../../../../runtime/client.js";
+import { mysql, postgres, type ReturningCluster } from "../../../../runtime/client.js";
 import { ObjectStore } from "../../../examples/object-store.js";
 import { connect, join, open } from "../../../fixture.js";
 
@@ -62,6 +62,6 @@ export async function openShop(place: Place, { stores, end } = participantsAt(pl
     cluster: () => open({ data: joinPath(home, name), replicas: 1, stores, ...options }),
     etcd: () => connect(`${etcd}${name}` as `etcd://${string}`, { stores, ...options }),
   };
-  const app = (await opening[log]()) as unknown as Cluster<typeof stores>;
+  const app = (await opening[log]()) as unknown as ReturningCluster<typeof stores>;
   return { app, close: () => app.close().then(() => Promise.all([end(), decisions.end()])) };
 }

@@ -3,7 +3,7 @@
 import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/client.js";
+import type { ReturningCluster } from "../../../../runtime/client.js";
 import { isHeld, open } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -12,10 +12,10 @@ import { takeWarning } from "../../jobs/warnings.js";
 import { Scene } from "../../uploads/scene.js";
 import { status, text } from "../folder/deployed-folder.js";
 
-const openAt = (data: string, more = {}): Promise<Cluster> =>
+const openAt = (data: string, more = {}): Promise<ReturningCluster> =>
   open({ data, replicas: 1, log: () => undefined, ...more });
 const copy = (from: string, to: string): void => cpSync(from, to, { recursive: true });
-const publish = async (cluster: Cluster, content: string) =>
+const publish = async (cluster: ReturningCluster, content: string) =>
   cluster.transaction((t) => t.folder("site").write("page", content), { maxAttempts: 1 });
 
 /** A stopped cluster with an attached folder, and an upload that has not been kept. */

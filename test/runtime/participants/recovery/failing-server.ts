@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createPool, type Pool as MariadbPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
-import { type Group, mysql, postgres } from "../../../../runtime/client.js";
+import { mysql, postgres, type ReturningStore } from "../../../../runtime/client.js";
 import { defaultDeadlines } from "../../../fixture.js";
 import { type Breakpoint, BreakpointProxy, MOMENTS, type Moment } from "../../../servers/breakpoint-proxy.js";
 import { MariadbServer } from "../../../servers/mariadb-server.js";
@@ -93,7 +93,7 @@ export class FailingServer {
   readonly #pools: { postgres: Pool; mariadb: MariadbPool };
   /** Of a person who looks from outside. */
   readonly #outside: { postgres: Pool; mariadb: MariadbPool };
-  #shop: Group<Record<Kind, never>> | undefined;
+  #shop: ReturningStore<Record<Kind, never>> | undefined;
   /** What the log has said of weaknesses. */
   readonly warnings = new Set<string>();
   #sold = 0;
@@ -145,7 +145,7 @@ export class FailingServer {
     };
     this.#shop = (await defaultDeadlines.join(stores, {
       log: ({ says }) => this.warnings.add(says),
-    })) as unknown as Group<Record<Kind, never>>;
+    })) as unknown as ReturningStore<Record<Kind, never>>;
   }
 
   /** Sells something while the server fails. Resolves with what is wrong afterwards; with nothing if all is well. */

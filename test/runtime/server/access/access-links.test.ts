@@ -1,7 +1,7 @@
 /** Tokens on links: the same rules as over HTTP, and a removed token ends what its links may do. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";
 import { connect } from "../../../fixture.js";
@@ -14,7 +14,7 @@ const { secrets, folder, serving } = guarded;
 const [reader, client] = await Promise.all(
   [secrets.reader, secrets.client].map((token) => connect(serving.url, { token })),
 );
-const links = { reader, client } as Record<"reader" | "client", Cluster>;
+const links = { reader, client } as Record<"reader" | "client", ReturningCluster>;
 t.teardown(() => Promise.all(Object.values(links).map((link) => link.close())));
 
 t.test("without the right token there is no link", async (t) => {

@@ -1,7 +1,7 @@
 /** Tokens with prefixes see nothing of other keys, over HTTP and links. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../../runtime/api/operations.js";
 import { connect } from "../../../fixture.js";
 import { t } from "../../../tap.js";
@@ -25,7 +25,7 @@ await cluster.transact(
 await cluster.files.write("mine/report.txt", "mine");
 await cluster.files.write("secret/plan.txt", "secret");
 
-async function scanned(seen: Cluster, query: object): Promise<Key[]> {
+async function scanned(seen: ReturningCluster, query: object): Promise<Key[]> {
   const keys: Key[] = [];
   for await (const { key } of seen.scanAll(query)) keys.push(key);
   return keys;

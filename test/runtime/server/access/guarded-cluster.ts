@@ -1,6 +1,6 @@
 /** A cluster with a token for each role, served for one test file, and requests as each of them would send them. */
 
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Role } from "../../../../runtime/engines/calls/roles.js";
 import { addToken, type TokenRequest } from "../../../../runtime/server/access/token-desk.js";
 import type { Serving } from "../../../../runtime/server/http/server.js";
@@ -11,7 +11,7 @@ export type Answer = { status: number; headers: Headers; body: Record<string, un
 export type Asked = { method?: string; body?: unknown; headers?: Record<string, string> };
 
 export class GuardedCluster {
-  readonly cluster: Cluster;
+  readonly cluster: ReturningCluster;
   readonly folder: string;
   readonly serving: Serving;
   readonly secrets: Readonly<Record<Role, string>>;

@@ -1,7 +1,7 @@
 /** A cluster that serves HTTP for one test file, and a client that sends exactly what it is told. */
 
 import { request as httpRequest } from "node:http";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Serving } from "../../../../runtime/server/http/server.js";
 import { open, serve } from "../../../fixture.js";
 import { timeLimit } from "../../../limits.js";
@@ -25,11 +25,11 @@ const ignore = () => {};
 
 /** One real cluster, served with and without leave for faults. */
 export class HttpSession {
-  readonly cluster: Cluster;
+  readonly cluster: ReturningCluster;
   readonly serving: Serving;
   readonly quiet: Serving;
 
-  private constructor(cluster: Cluster, serving: Serving, quiet: Serving) {
+  private constructor(cluster: ReturningCluster, serving: Serving, quiet: Serving) {
     this.cluster = cluster;
     this.serving = serving;
     this.quiet = quiet;

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import Database from "libsql";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { type Cluster, type EtcdUrl, sqlite } from "../../../../runtime/client.js";
+import { type EtcdUrl, type ReturningCluster, sqlite } from "../../../../runtime/client.js";
 import { idAt, newId } from "../../../../runtime/encoding/ids.js";
 import { addToken } from "../../../../runtime/server/access/token-desk.js";
 import { killHard } from "../../../crash/kill-hard.js";
@@ -18,7 +18,7 @@ import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 
-type App = Pick<Cluster, "put" | "get" | "del" | "outcome" | "files" | "queue">;
+type App = Pick<ReturningCluster, "put" | "get" | "del" | "outcome" | "files" | "queue">;
 type Headers = Record<string, string>;
 
 const LARGE = randomBytes(200_000);
@@ -47,7 +47,7 @@ async function served(t: Test, options: Parameters<typeof open>[0]) {
 }
 
 /** Commits until the cluster has dropped the outcomes of all earlier transactions. */
-async function forgetOutcomes(cluster: Cluster): Promise<void> {
+async function forgetOutcomes(cluster: ReturningCluster): Promise<void> {
   const id = newId();
   await cluster.put("filler", 0, { id });
   await until("the cluster has dropped its outcomes", async () => {

@@ -1,7 +1,7 @@
 /** Many add to one key at once: none loses it to another, each has an end of its own, and all replicas tell the same. */
 
 import { until } from "../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../runtime/api/operations.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { open, settled } from "../../../fixture.js";
@@ -9,7 +9,7 @@ import { t } from "../../../tap.js";
 
 const CALLERS = 40;
 
-const add = (cluster: Cluster, key: string, delta: number) => cluster.transact([{ op: "add", key, delta }]);
+const add = (cluster: ReturningCluster, key: string, delta: number) => cluster.transact([{ op: "add", key, delta }]);
 
 function together<Answer>(work: (index: number) => Promise<Answer>, callers = CALLERS): Promise<Answer[]> {
   return Promise.all(Array.from({ length: callers }, (_, index) => work(index)));

@@ -2,7 +2,7 @@
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import type { Cluster, Result } from "../../../../runtime/client.js";
+import type { Result, ReturningCluster } from "../../../../runtime/client.js";
 import { openCluster } from "../../../../runtime/engines/cluster/open.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { WriteOrder } from "../../../../runtime/transactions/contention/write-order.js";
@@ -10,7 +10,7 @@ import { connect, open, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 
 /** A served cluster, as the program that has opened it and as one that has connected to it. */
-async function programs(t: Test): Promise<Record<string, Cluster>> {
+async function programs(t: Test): Promise<Record<string, ReturningCluster>> {
   const cluster = await open({ temporary: true });
   const serving = await serve(cluster);
   const connected = await connect(serving.url);
@@ -90,7 +90,7 @@ t.test("a key that is never idle keeps no results", async (t) => {
   const { opened } = await programs(t);
   const results: WeakRef<Result>[] = [];
   const commit = async () => {
-    const result = await (opened as Cluster).transact([{ op: "add", key: "sum", delta: 1 }]);
+    const result = await (opened as ReturningCluster).transact([{ op: "add", key: "sum", delta: 1 }]);
     results.push(new WeakRef(result));
     return result;
   };

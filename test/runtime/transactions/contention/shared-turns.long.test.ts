@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import type { Place } from "../../../../runtime/api/cluster/turns.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { postgres, type Store } from "../../../../runtime/client.js";
+import { postgres, type ReturningStore } from "../../../../runtime/client.js";
 import { TurnService } from "../../../../runtime/engines/cluster/key-queues/turn-service.js";
 import { TurnTaking } from "../../../../runtime/transactions/contention/turn-taking.js";
 import { connect, join, open, serve } from "../../../fixture.js";
@@ -15,7 +15,7 @@ const CALLERS = 8;
 const ROUNDS = 20;
 
 /** Each caller reads the key `settings` and writes a key of its own, again and again. The settings change once, at the start. */
-async function checkOneChange(t: Test, app: Pick<Store, "put" | "transaction">): Promise<void> {
+async function checkOneChange(t: Test, app: Pick<ReturningStore, "put" | "transaction">): Promise<void> {
   const hasRead = deferred();
   const change = hasRead.promise.then(() => app.put("settings", "new"));
   let retries = 0;

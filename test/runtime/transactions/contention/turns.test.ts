@@ -1,7 +1,7 @@
 /** Functions that lose a key run again in turn, in one program and over connections, and none starves. */
 
 import type { Place } from "../../../../runtime/api/cluster/turns.js";
-import type { Cluster, ReadResult, Transaction } from "../../../../runtime/client.js";
+import type { ReadResult, ReturningCluster, Transaction } from "../../../../runtime/client.js";
 import { TurnService } from "../../../../runtime/engines/cluster/key-queues/turn-service.js";
 import { restricted } from "../../../../runtime/server/access/restricted.js";
 import { TurnTaking } from "../../../../runtime/transactions/contention/turn-taking.js";
@@ -261,7 +261,7 @@ t.test("functions that change several hot keys run twice, and hardly one runs of
  * Ends a turn at the key `count` with the value `left`, and begins a second turn. Returns a function that ends the second turn.
  * A turn lasts only a second, so a test must not wait for the disk before it uses the value.
  */
-async function leaveCount(cluster: Cluster, left: ReadResult): Promise<() => Promise<unknown>> {
+async function leaveCount(cluster: ReturningCluster, left: ReadResult): Promise<() => Promise<unknown>> {
   const turns = cluster.turns as TurnService;
   const [first, second] = [turns.take("count", 1000), turns.take("count", 60_000)];
   await turns.end((await first) ?? "", left);

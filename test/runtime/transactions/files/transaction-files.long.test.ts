@@ -2,15 +2,15 @@
 
 import { AsyncResource } from "node:async_hooks";
 import { randomBytes } from "node:crypto";
-import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { connect, open, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 
 const LARGE = 200_000;
 
-type Story = (t: Test, cluster: Cluster) => Promise<void>;
-type Way = { name: string; begin(): Promise<{ cluster: Cluster; end(): Promise<void> }> };
+type Story = (t: Test, cluster: ReturningCluster) => Promise<void>;
+type Way = { name: string; begin(): Promise<{ cluster: ReturningCluster; end(): Promise<void> }> };
 
 const WAYS: Way[] = [
   { name: "threads", begin: () => embedded("threads") },
@@ -36,7 +36,7 @@ async function embedded(hosts: "threads" | "processes") {
   return { cluster, end: () => cluster.close() };
 }
 
-async function bytesOf({ files }: Cluster, path: string): Promise<Buffer> {
+async function bytesOf({ files }: ReturningCluster, path: string): Promise<Buffer> {
   return Buffer.from(await (await files.read(path)).bytes());
 }
 

@@ -1,7 +1,7 @@
 /** Routes that send jobs, inspect them, wait for their results, notify them, and run, cancel, retry or remove them. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { Cluster } from "../../../../api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../api/cluster/cluster.js";
 import { AyesError } from "../../../../api/errors.js";
 import type { TrySendOptions } from "../../../../api/jobs.js";
 import { decodeValue } from "../../../../encoding/values.js";
@@ -48,7 +48,7 @@ const ADVICE = "read its errors with GET /v1/jobs/{queue}?id=ID&state=all, and r
 const LISTING_FIELDS = ["limit", "id", "state", "offset", "group", "error", "cause", "view"];
 
 /** The queue keeps an id for longer than the data of its job. Without that data, every request counts as a repetition. */
-async function requireSameJob(cluster: Cluster, { queue, id, data, group }: NewJob): Promise<void> {
+async function requireSameJob(cluster: ReturningCluster, { queue, id, data, group }: NewJob): Promise<void> {
   const [first] = await jobsIn(cluster).store.reader.get(queue, [id]);
   if (!first || (first.group === group && isDeepStrictEqual(decodeValue(first.data), decodeValue(data)))) return;
   const detail = `the idempotency key ${JSON.stringify(id)} was already used for a different job in queue ${queue}. This job was not sent`;

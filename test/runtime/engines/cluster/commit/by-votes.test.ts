@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../../runtime/api/operations.js";
 import { sample } from "../../../../sample.js";
 import { t } from "../../../../tap.js";
@@ -11,7 +11,7 @@ import { opened } from "../validators/ruled-cluster.js";
 const VICTIMS = ["c1", "n2", "c1", "n3"];
 const PUTS = 40;
 
-async function allUp(cluster: Cluster): Promise<void> {
+async function allUp(cluster: ReturningCluster): Promise<void> {
   await until("all are up", async () => (await cluster.status()).nodes.every(({ state }) => state === "up"));
 }
 

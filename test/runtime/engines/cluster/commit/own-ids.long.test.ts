@@ -1,6 +1,6 @@
 /** An id is executed once, however many others have come since; and no fast clock keeps others from writing. */
 
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Why } from "../../../../../runtime/api/errors.js";
 import { newId } from "../../../../../runtime/encoding/ids.js";
 import { underFreshId } from "../../../../../runtime/encoding/results.js";
@@ -10,11 +10,11 @@ import { type Test, t } from "../../../../tap.js";
 
 const SHORT = { settings: { retainedOutcomes: 20 } };
 
-async function fill(cluster: Cluster): Promise<void> {
+async function fill(cluster: ReturningCluster): Promise<void> {
   for (let number = 0; number < 60; number += 1) await cluster.put("other", number);
 }
 
-function pay(cluster: Cluster, id: string) {
+function pay(cluster: ReturningCluster, id: string) {
   return cluster.transact([{ op: "add", key: "paid", delta: 30 }], { id });
 }
 

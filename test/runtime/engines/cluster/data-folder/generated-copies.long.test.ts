@@ -4,7 +4,7 @@ import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Random } from "../../../../../cli/prove/simulation/random.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/client.js";
+import type { ReturningCluster } from "../../../../../runtime/client.js";
 import { tryOr } from "../../../../../runtime/support/thrown-values.js";
 import { startAyes } from "../../../../cli/ayes.js";
 import { connect, open } from "../../../../fixture.js";
@@ -23,12 +23,12 @@ const skip = process.platform !== "linux" && "a copy of a stopped process needs 
 
 class Writer {
   readonly acknowledged: number[] = [];
-  readonly #app: Cluster;
+  readonly #app: ReturningCluster;
   readonly #random: Random;
   readonly #options: { protocol?: "2pc" | "3pc" }[];
   #count = 0;
 
-  constructor(app: Cluster, random: Random, isUpSet: boolean) {
+  constructor(app: ReturningCluster, random: Random, isUpSet: boolean) {
     [this.#app, this.#random] = [app, random];
     this.#options = [{}, {}, { protocol: "3pc" }, isUpSet ? {} : { protocol: "2pc" }];
   }
@@ -58,7 +58,7 @@ async function whileStopped(pid: number, work: () => void): Promise<void> {
 }
 
 /** Every replica that serves has all these writes, and no half of any write. */
-async function checkWhole(t: Test, cluster: Cluster, writes: readonly number[], what: string): Promise<void> {
+async function checkWhole(t: Test, cluster: ReturningCluster, writes: readonly number[], what: string): Promise<void> {
   const numbersOf = async (half: string, options: { replica?: string }) =>
     (await cluster.scan({ prefix: [half] }, options)).entries.map(({ value }) => value);
   const first = await numbersOf("a", {});

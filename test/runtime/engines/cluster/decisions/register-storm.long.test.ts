@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { defaultDeadlines } from "../../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 import { t } from "../../../../tap.js";
@@ -12,7 +12,7 @@ const NODES = ["c1", ...REPLICAS];
 const FAULTS = 16;
 const PATIENCE = { inquireAfterMs: 100, resendAfterMs: 100 };
 
-type Fault = (cluster: Cluster, etcd: EtcdServer) => Promise<unknown>;
+type Fault = (cluster: ReturningCluster, etcd: EtcdServer) => Promise<unknown>;
 
 const cutOff = (node: string): Fault => {
   return async (cluster) => {

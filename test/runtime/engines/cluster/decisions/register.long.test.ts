@@ -1,7 +1,7 @@
 /** A cluster whose decisions are in etcd: nobody waits for a dead coordinator, and a late one obeys. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import type { Result } from "../../../../../runtime/api/operations.js";
 import { runAyes } from "../../../../cli/ayes.js";
@@ -16,13 +16,13 @@ const etcd = NO_ETCD ? undefined : await EtcdServer.start(1);
 t.teardown(() => etcd?.stop());
 const register = etcd?.url("register") ?? "";
 
-async function opened(t: Test, options: OpenOptions): Promise<Cluster> {
+async function opened(t: Test, options: OpenOptions): Promise<ReturningCluster> {
   const cluster = await defaultDeadlines.open({ register, chaos: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;
 }
 
-async function phasesIn(cluster: Cluster): Promise<string[]> {
+async function phasesIn(cluster: ReturningCluster): Promise<string[]> {
   return (await cluster.status()).inDoubt.flatMap(({ phases }) => Object.values(phases));
 }
 

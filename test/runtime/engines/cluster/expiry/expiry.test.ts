@@ -1,12 +1,12 @@
 /** Keys with a time to live, on a real cluster. */
 
 import { poll } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { type Test, t } from "../../../../tap.js";
 
-async function everywhere(cluster: Cluster, key: string): Promise<unknown[]> {
+async function everywhere(cluster: ReturningCluster, key: string): Promise<unknown[]> {
   return Promise.all(["n1", "n2"].map(async (replica) => (await cluster.get(key, { replica })).value));
 }
 

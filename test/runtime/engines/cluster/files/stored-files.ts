@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import { sha256 } from "../../../../../runtime/encoding/file-contents.js";
 import { defaultDeadlines } from "../../../../fixture.js";
@@ -37,7 +37,10 @@ export function digestOf(bytes: Uint8Array): string {
   return sha256(bytes).toString("hex");
 }
 
-export async function clusterOfFiles(t: Test, options: OpenOptions = {}): Promise<{ data: string; cluster: Cluster }> {
+export async function clusterOfFiles(
+  t: Test,
+  options: OpenOptions = {},
+): Promise<{ data: string; cluster: ReturningCluster }> {
   const data = options.data ?? temporaryFolder(t);
   const cluster = await defaultDeadlines.open({ data, chaos: true, settings: QUICK, ...options });
   t.teardown(() => cluster.close());

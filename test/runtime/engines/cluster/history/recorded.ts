@@ -1,6 +1,6 @@
 /** A recording in memory, a run to record, and the same run again. */
 
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
 import { type Difference, type NodeReport, Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 import { entryIn, lineOf } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
@@ -31,7 +31,7 @@ export function reportsOf(lines: readonly string[]): NodeReport[] {
 
 /** Of everything that nodes do, a little. */
 export async function work(
-  cluster: Cluster,
+  cluster: ReturningCluster,
   name: string,
   protocols: ("2pc" | "3pc")[] = ["2pc", "3pc"],
 ): Promise<void> {

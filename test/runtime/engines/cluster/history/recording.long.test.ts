@@ -4,14 +4,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 import { entryIn } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
 import { defaultDeadlines } from "../../../../fixture.js";
 import { startsWith, t } from "../../../../tap.js";
 import { recorded, reportsOf, rerun, work } from "./recorded.js";
 
-async function dataOf(cluster: Cluster): Promise<number> {
+async function dataOf(cluster: ReturningCluster): Promise<number> {
   const { nodes } = await cluster.status();
   return nodes.find(({ id }) => id === "n1")?.details?.keys ?? -1;
 }

@@ -4,7 +4,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlink
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
@@ -16,7 +16,7 @@ import { startsWith, type Test, t } from "../../../../tap.js";
 import { readExposition, sumOf } from "../exposed.js";
 import { copyOf, diverge, fileOf, flip } from "./damaged-cluster.js";
 
-type Watched = { cluster: Cluster; log: LogEntry[]; data: string };
+type Watched = { cluster: ReturningCluster; log: LogEntry[]; data: string };
 
 async function makeTemplate(options: OpenOptions): Promise<string> {
   const data = temporaryFolder(t);
@@ -58,7 +58,7 @@ async function isLeft(t: Test, { cluster, log }: Watched, node: string, reason: 
   t.equal(sumOf(metrics, "ayes_node_auto_repairs_total"), 0);
 }
 
-const FINDERS: Record<string, (cluster: Cluster) => Promise<unknown>> = {
+const FINDERS: Record<string, (cluster: ReturningCluster) => Promise<unknown>> = {
   "a read": (cluster) => cluster.get("key-77", { replica: "n2" }).catch(() => undefined),
   "a vote": async (cluster) =>
     (await cluster.transact([{ op: "add", key: "key-77", delta: 0 }], { retry: false })).outcome,

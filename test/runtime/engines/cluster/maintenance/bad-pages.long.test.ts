@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { closeSync, cpSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/client.js";
+import type { ReturningCluster } from "../../../../../runtime/client.js";
 import { fileOf } from "../../../../../storage/lmdb/environment.js";
 import { stamped, vouchFor } from "../../../../../storage/lmdb/untouched.js";
 import { open } from "../../../../fixture.js";
@@ -38,12 +38,13 @@ async function damaged(t: Test, offset: number): Promise<string> {
   return data;
 }
 
-const n1 = async (app: Cluster) => (await app.status()).nodes.find(({ id }) => id === "n1");
-const isIn = (app: Cluster, state: string) => until(`n1 is ${state}`, async () => (await n1(app))?.state === state);
+const n1 = async (app: ReturningCluster) => (await app.status()).nodes.find(({ id }) => id === "n1");
+const isIn = (app: ReturningCluster, state: string) =>
+  until(`n1 is ${state}`, async () => (await n1(app))?.state === state);
 
 const VOTES = {
-  "an addition": (app: Cluster) => app.transact([{ op: "add", key: KEY, delta: -1 }], { deadlineMs: 2000 }),
-  "a check for the absence": (app: Cluster) =>
+  "an addition": (app: ReturningCluster) => app.transact([{ op: "add", key: KEY, delta: -1 }], { deadlineMs: 2000 }),
+  "a check for the absence": (app: ReturningCluster) =>
     app.transact([{ op: "put", key: "other", value: 1 }], { checks: [{ key: KEY, is: "absent" }], deadlineMs: 2000 }),
 };
 for (const [name, write] of Object.entries(VOTES)) {

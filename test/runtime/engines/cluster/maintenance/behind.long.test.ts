@@ -6,7 +6,7 @@ import { parse } from "../../../../../cli/statements/parsing/parse.js";
 import { type Request, Session } from "../../../../../cli/statements/session.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
 import { defaultDeadlines } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
@@ -17,7 +17,7 @@ const LAST = "the-last-one";
 const refused = { code: "unavailable", message: /n1 is catching up: it is waiting for n2/ };
 
 /** Only n2 has all data. It is down, and n1, which is behind, is up. */
-async function onlyOneComplete(t: Test): Promise<{ data: string; cluster: Cluster }> {
+async function onlyOneComplete(t: Test): Promise<{ data: string; cluster: ReturningCluster }> {
   const data = temporaryFolder(t);
   const cluster = await defaultDeadlines.open({
     data,
@@ -36,7 +36,7 @@ async function onlyOneComplete(t: Test): Promise<{ data: string; cluster: Cluste
 }
 
 /** Nothing is copied from n1 by these calls. */
-async function refusesAll(t: Test, cluster: Cluster): Promise<void> {
+async function refusesAll(t: Test, cluster: ReturningCluster): Promise<void> {
   await t.rejects(cluster.nodes.replace("n2"), refused);
   await t.rejects(cluster.nodes.remove("n2"), refused);
   await t.rejects(cluster.nodes.add(), refused);

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Task } from "../../../../../runtime/api/cluster/repair.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
 import { readMark } from "../../../../../storage/guard.js";
@@ -67,7 +67,7 @@ export async function opened(
   t: Test,
   template: string,
   hosts: "threads" | "processes" = "threads",
-): Promise<{ data: string; cluster: Cluster }> {
+): Promise<{ data: string; cluster: ReturningCluster }> {
   const data = copyOf(t, template);
   const cluster = await defaultDeadlines.open({ data, hosts, chaos: true, settings: QUICK });
   t.teardown(() => cluster.close());
@@ -75,7 +75,7 @@ export async function opened(
 }
 
 /** Keys that a replica does not hold as they were acknowledged. */
-export async function wrongAt(cluster: Cluster, replica: string): Promise<string[]> {
+export async function wrongAt(cluster: ReturningCluster, replica: string): Promise<string[]> {
   const reads = Array.from({ length: KEYS }, async (_, index) => {
     const { value } = await cluster.get(keyOf(index), { replica });
     return value === contentOf(index) ? [] : [keyOf(index)];

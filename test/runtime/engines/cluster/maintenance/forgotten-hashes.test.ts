@@ -3,7 +3,7 @@
 import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Cluster } from "../../../../../runtime/client.js";
+import type { ReturningCluster } from "../../../../../runtime/client.js";
 import { restore } from "../../../../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { open, settled } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
@@ -12,7 +12,7 @@ import { t } from "../../../../tap.js";
 const OPTIONS = { replicas: 2, chaos: true, settings: { retainedOutcomes: 10 } } as const;
 const IDS = Array.from({ length: 60 }, (_, index) => `payment-${index}`);
 
-async function afterPayments(data: string): Promise<Cluster> {
+async function afterPayments(data: string): Promise<ReturningCluster> {
   const cluster = await open({ ...OPTIONS, data });
   for (const id of IDS) await cluster.put(id, 1, { id });
   await settled(cluster);
@@ -20,7 +20,7 @@ async function afterPayments(data: string): Promise<Cluster> {
 }
 
 /** The distinct answers to a repetition of each payment, while a replica is down. */
-async function repetitions(cluster: Cluster): Promise<string[]> {
+async function repetitions(cluster: ReturningCluster): Promise<string[]> {
   await settled(cluster);
   await cluster.crash("n2", { restart: false });
   const answers = new Set<string>();

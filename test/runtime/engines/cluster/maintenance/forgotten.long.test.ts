@@ -2,24 +2,24 @@
 
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/client.js";
+import type { ReturningCluster } from "../../../../../runtime/client.js";
 import { open, settled } from "../../../../fixture.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 
 const OPTIONS = { membership: "up-set", chaos: true, settings: { retainedOutcomes: 10 } } as const;
 
-async function forgetAll(cluster: Cluster) {
+async function forgetAll(cluster: ReturningCluster) {
   for (let count = 0; count < 25; count += 1) await cluster.put("filler", count);
 }
 
-const pay = (cluster: Cluster, more = {}) => cluster.transact([{ op: "add", key: "paid", delta: 1 }], more);
+const pay = (cluster: ReturningCluster, more = {}) => cluster.transact([{ op: "add", key: "paid", delta: 1 }], more);
 
-const becomes = (cluster: Cluster, node: string, state: string) =>
+const becomes = (cluster: ReturningCluster, node: string, state: string) =>
   until(`${node} is ${state}`, async () => nodeOf(await cluster.status(), node).state === state);
 
 /** Leaves n2 down, and prepared for a payment that has committed. */
-async function payWithoutN2(cluster: Cluster, more = {}) {
+async function payWithoutN2(cluster: ReturningCluster, more = {}) {
   await settled(cluster);
   await cluster.crash("n2", { at: "after-precommit-ack", restart: false });
   const paid = await pay(cluster, more);

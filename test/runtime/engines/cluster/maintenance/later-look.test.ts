@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "node
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { startParticipant } from "../../../../../runtime/server/replica-server.js";
 import { open } from "../../../../fixture.js";
@@ -22,7 +22,7 @@ const first = await open({ data: template, replicas: 1 });
 for (let key = 70; key < 90; key += 1) await first.put(`key-${key}`, key);
 await first.close();
 
-async function opened(t: Test, prepare: (data: string) => void): Promise<[Cluster, LogEntry[], string]> {
+async function opened(t: Test, prepare: (data: string) => void): Promise<[ReturningCluster, LogEntry[], string]> {
   const [data, log] = [temporaryFolder(t), [] as LogEntry[]];
   cpSync(template, data, { recursive: true });
   prepare(data);
@@ -31,7 +31,7 @@ async function opened(t: Test, prepare: (data: string) => void): Promise<[Cluste
   return [cluster, log, data];
 }
 
-async function scrubbedAt(cluster: Cluster, node: string): Promise<number> {
+async function scrubbedAt(cluster: ReturningCluster, node: string): Promise<number> {
   return sumOf(readExposition(await cluster.metrics()), "ayes_node_scrub_timestamp_seconds", `node="${node}"`);
 }
 

@@ -4,7 +4,7 @@ import { existsSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
 import { newId } from "../../../../../runtime/encoding/ids.js";
 import { type History, receiptOf } from "../../../../crash/load.js";
@@ -17,7 +17,7 @@ import { type Test, t } from "../../../../tap.js";
 const COMMITS = 100;
 const QUICK = { inquireAfterMs: 100, resendAfterMs: 100 };
 
-async function opened(t: Test, data: string): Promise<Cluster> {
+async function opened(t: Test, data: string): Promise<ReturningCluster> {
   const cluster = await defaultDeadlines.open({ data, chaos: true, settings: QUICK });
   t.teardown(() => cluster.close());
   return cluster;
@@ -28,7 +28,7 @@ function lose(data: string): void {
 }
 
 /** Has it repaired. A person decides for commits where all replicas have promised. */
-async function repaired(t: Test, cluster: Cluster): Promise<void> {
+async function repaired(t: Test, cluster: ReturningCluster): Promise<void> {
   const open = (await cluster.doubt.list()).filter(({ objections }) => objections.commit === undefined);
   if (open.length > 0) {
     await t.rejects(cluster.repair("c1"), { code: "in-doubt", message: /repair c1 force/ }, "nothing is presumed");
@@ -164,7 +164,7 @@ for (const how of sample(["2pc", "counted", "3pc"], { stride: 3 })) {
 }
 
 /** Each transaction has left a receipt and counted one, or nothing. */
-async function wrongIn(cluster: Cluster, history: History): Promise<string[]> {
+async function wrongIn(cluster: ReturningCluster, history: History): Promise<string[]> {
   const wrong: string[] = [];
   let receipts = 0;
   for (const [txn, { outcome }] of history) {

@@ -1,6 +1,6 @@
 /** Clients that go on writing while members come and go, and what they were told. */
 
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { GENEROUS } from "../../../../fixture.js";
 
 const CLIENTS = 4;
@@ -11,12 +11,12 @@ export class Writers {
   readonly acknowledged = new Map<string, number>();
   /** Why transactions were refused, if any were. */
   readonly refused = new Set<string>();
-  readonly #cluster: Cluster;
+  readonly #cluster: ReturningCluster;
   readonly #done: Promise<unknown>;
   #stopped = false;
   count = 0;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ReturningCluster) {
     this.#cluster = cluster;
     this.#done = Promise.all(Array.from({ length: CLIENTS }, (_, client) => this.#write(client)));
   }

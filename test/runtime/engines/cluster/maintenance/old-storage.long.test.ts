@@ -4,7 +4,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { deferred } from "../../../../../runtime/async/deferred.js";
@@ -35,7 +35,7 @@ async function reopened(t: Test, data: string, options: OpenOptions = {}) {
   return { cluster, log };
 }
 
-async function crash(cluster: Cluster, ...nodes: string[]): Promise<void> {
+async function crash(cluster: ReturningCluster, ...nodes: string[]): Promise<void> {
   for (const node of nodes) await cluster.crash(node, { restart: false });
 }
 
@@ -219,7 +219,7 @@ t.test("without that log, the advised command ends the three-phase commit", asyn
 });
 
 /** n1 has failed last, and does not start again. n2 and n3 are running. */
-async function afterTotalFailure(t: Test, harm: string, alone?: (cluster: Cluster) => Promise<unknown>) {
+async function afterTotalFailure(t: Test, harm: string, alone?: (cluster: ReturningCluster) => Promise<unknown>) {
   const { data, cluster } = await used(t, { membership: "up-set", replicas: 3 });
   await crash(cluster, "n3", "n2");
   await alone?.(cluster);
@@ -241,7 +241,7 @@ t.test("in-sync replicas go on without a damaged one that has committed nothing 
 const DOUBTS = {
   "has committed alone": {
     harm: ROW,
-    alone: (cluster: Cluster) => cluster.put("alone", 1),
+    alone: (cluster: ReturningCluster) => cluster.put("alone", 1),
     says: /n2 lacks transaction/,
   },
   "has a damaged log": { harm: RECORD, alone: undefined, says: /its log cannot show/ },

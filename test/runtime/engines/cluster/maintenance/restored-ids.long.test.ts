@@ -3,7 +3,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { randomFrom } from "../../../../../cli/prove/simulation/random.js";
-import type { Cluster, Operation, TransactOptions } from "../../../../../runtime/client.js";
+import type { Operation, ReturningCluster, TransactOptions } from "../../../../../runtime/client.js";
 import { writeBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { restore } from "../../../../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { givenUpWhen, isHeld, open, settled } from "../../../../fixture.js";
@@ -40,7 +40,7 @@ async function answerOf(call: Promise<object>): Promise<unknown> {
   return [outcome ?? code, position?.split(".").at(-1), why?.code].join(" ");
 }
 
-async function answersOf(cluster: Cluster, requests: readonly Request[]): Promise<unknown[]> {
+async function answersOf(cluster: ReturningCluster, requests: readonly Request[]): Promise<unknown[]> {
   const ask = async ({ operations, options: { protocol: _, ...options } }: Request) => ({
     id: options.id,
     other: await answerOf(cluster.transact(OTHER, { id: options.id })),

@@ -4,7 +4,7 @@ import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { runAyes } from "../../../../cli/ayes.js";
@@ -20,7 +20,7 @@ function replace(target: string, source: string) {
   cpSync(source, target, { recursive: true });
 }
 
-async function stopped(cluster: Pick<Cluster, "crash" | "status">, node: string) {
+async function stopped(cluster: Pick<ReturningCluster, "crash" | "status">, node: string) {
   await cluster.crash(node, { restart: false });
   await until(`${node} is down`, async () => nodeOf(await cluster.status(), node).state === "held");
 }
@@ -48,7 +48,7 @@ async function withSnapshot(t: Test, node: string, options: Options = {}) {
   return { dir, data, folder, newer, txn };
 }
 
-async function refused(cluster: Cluster, node: string) {
+async function refused(cluster: ReturningCluster, node: string) {
   await until(`${node} is refused`, async () => nodeOf(await cluster.status(), node).state === "gave-up");
   return nodeOf(await cluster.status(), node);
 }

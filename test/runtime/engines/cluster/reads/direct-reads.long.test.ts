@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster, OpenOptions, SharedCluster } from "../../../../../runtime/client.js";
+import type { OpenOptions, ReturningCluster, SharedCluster } from "../../../../../runtime/client.js";
 import { defaultDeadlines } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { type Test, t } from "../../../../tap.js";
@@ -21,7 +21,7 @@ const READERS = 2;
 const CRASHES = 4;
 const CRASH_EVERY_MS = 800;
 
-async function opened(t: Test, options: OpenOptions): Promise<Cluster> {
+async function opened(t: Test, options: OpenOptions): Promise<ReturningCluster> {
   const cluster = await defaultDeadlines.open({ temporary: true, chaos: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;
@@ -33,7 +33,7 @@ function newKnowledge(): Knowledge {
 }
 
 /** Raises both copies of one counter, again and again. */
-async function write(cluster: Cluster, counter: number, { stop, acknowledged }: Knowledge): Promise<void> {
+async function write(cluster: ReturningCluster, counter: number, { stop, acknowledged }: Knowledge): Promise<void> {
   const operations = copiesOf(counter).map((key) => ({ op: "add", key, delta: 1 }) as const);
   while (Atomics.load(stop, 0) === 0) {
     const { outcome } = await cluster.transact(operations);
@@ -43,7 +43,7 @@ async function write(cluster: Cluster, counter: number, { stop, acknowledged }: 
   }
 }
 
-async function crash(cluster: Cluster, nodes: readonly string[]): Promise<void> {
+async function crash(cluster: ReturningCluster, nodes: readonly string[]): Promise<void> {
   const points = [undefined, "before-vote", "after-vote", "before-ack"] as const;
   for (let crashes = 0; crashes < CRASHES; crashes += 1) {
     await sleep(CRASH_EVERY_MS);

@@ -3,13 +3,13 @@
 import { once } from "node:events";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { PATIENCE_MS, until } from "../../../../../cli/terminal/polling.js";
-import { attach, type Cluster, type OpenOptions, type SharedCluster } from "../../../../../runtime/client.js";
+import { attach, type OpenOptions, type ReturningCluster, type SharedCluster } from "../../../../../runtime/client.js";
 import { connect, open, serve, settled } from "../../../../fixture.js";
 import { timeLimit } from "../../../../limits.js";
 import { type Test, t } from "../../../../tap.js";
 import type { Findings, SharerData } from "./sharer.js";
 
-async function opened(t: Test, options: OpenOptions = {}): Promise<Cluster> {
+async function opened(t: Test, options: OpenOptions = {}): Promise<ReturningCluster> {
   const cluster = await open({ temporary: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;

@@ -2,7 +2,7 @@
 
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { poll, until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster, Result, TransactOptions } from "../../../../../runtime/client.js";
+import type { Result, ReturningCluster, TransactOptions } from "../../../../../runtime/client.js";
 import { tryOr } from "../../../../../runtime/support/thrown-values.js";
 import { open } from "../../../../fixture.js";
 import { skipOnWindows } from "../../../../requirements.js";
@@ -15,7 +15,7 @@ const WRITES = 70;
 const PROCESSES = { temporary: true, hosts: "processes", replicas: 2, chaos: true } as const;
 
 let written = 0;
-function burst(cluster: Cluster, options: TransactOptions = {}, length = WRITES): Promise<Result[]> {
+function burst(cluster: ReturningCluster, options: TransactOptions = {}, length = WRITES): Promise<Result[]> {
   const put = () => cluster.put(`key/${written++}`, VALUE, { retry: false, ...options });
   return Promise.all(Array.from({ length }, put));
 }
@@ -29,7 +29,7 @@ function freeze(pid: number): void {
   process.once("exit", () => tryOr(false, () => process.kill(pid, "SIGCONT")));
 }
 
-async function backlogOf(cluster: Cluster, node: string): Promise<number> {
+async function backlogOf(cluster: ReturningCluster, node: string): Promise<number> {
   return Number(new RegExp(`ayes_node_backlog_bytes\\{node="${node}"\\} (\\d+)`).exec(await cluster.metrics())?.[1]);
 }
 

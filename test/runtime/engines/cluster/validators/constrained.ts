@@ -1,6 +1,6 @@
 /** Small clusters with constraints, and what comes of them. */
 
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import { open } from "../../../../fixture.js";
 import type { Test } from "../../../../tap.js";
@@ -8,7 +8,7 @@ import type { Test } from "../../../../tap.js";
 export const COMMITTED = { outcome: "committed" } as const;
 
 /** A cluster of two replicas that ends with its test. */
-export async function opened(t: Test, options: OpenOptions): Promise<Cluster> {
+export async function opened(t: Test, options: OpenOptions): Promise<ReturningCluster> {
   const cluster = await open({ replicas: 2, chaos: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;

@@ -2,18 +2,18 @@
 
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Ballot } from "../../../../../runtime/api/cluster/ballots.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../../runtime/api/errors.js";
 
 export const PERSON = { rule: "person" } as const;
 export const LONG = { deadlineMs: 300_000 };
 
-export async function withPeople(cluster: Cluster, ...nodes: string[]): Promise<void> {
+export async function withPeople(cluster: ReturningCluster, ...nodes: string[]): Promise<void> {
   for (const node of nodes) await cluster.validate(node, PERSON);
 }
 
 /** Resolves once so many wait. */
-export async function waiting(cluster: Cluster, count: number): Promise<Ballot[]> {
+export async function waiting(cluster: ReturningCluster, count: number): Promise<Ballot[]> {
   await until(`${count} ballots wait`, async () => (await cluster.ballots()).length === count);
   return cluster.ballots();
 }

@@ -1,12 +1,12 @@
 /** Small clusters whose votes are ruled, and what comes of it. */
 
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import { defaultDeadlines } from "../../../../fixture.js";
 import type { Test } from "../../../../tap.js";
 
 /** A cluster of two replicas that ends with its test. */
-export async function opened(t: Test, options: OpenOptions): Promise<Cluster> {
+export async function opened(t: Test, options: OpenOptions): Promise<ReturningCluster> {
   const cluster = await defaultDeadlines.open({ replicas: 2, chaos: true, ...options });
   t.teardown(() => cluster.close());
   return cluster;

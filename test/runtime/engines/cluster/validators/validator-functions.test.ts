@@ -1,7 +1,7 @@
 /** Functions that vote, in threads and in processes: what they see, how they say no, and what becomes of late answers. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Proposal } from "../../../../../runtime/api/operations.js";
 import { sample } from "../../../../sample.js";
 import { t } from "../../../../tap.js";
@@ -66,7 +66,7 @@ for (const hosts of sample(["threads", "processes"] as const)) {
 }
 
 /** How many transactions wait for a verdict at n2. */
-async function considering(cluster: Cluster): Promise<number | undefined> {
+async function considering(cluster: ReturningCluster): Promise<number | undefined> {
   return (await cluster.status()).nodes.find(({ id }) => id === "n2")?.details?.considering;
 }
 

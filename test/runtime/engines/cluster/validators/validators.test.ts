@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Rule } from "../../../../../runtime/api/operations.js";
 import { open, settled } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
@@ -19,7 +19,7 @@ for (const hosts of sample(["threads", "processes"] as const, { first: 1 })) {
     t.same(await cluster.validator("n2"), { rule: "always" });
     t.same(await cluster.validate("n2", rule), rule);
     const refused = vetoed("n2", { key: "accounts/ann", detail: "minimum accounts/* 0: the value would be -1" });
-    const spend = (where: Cluster) => where.transact([{ op: "add", key: "accounts/ann", delta: -1 }]);
+    const spend = (where: ReturningCluster) => where.transact([{ op: "add", key: "accounts/ann", delta: -1 }]);
     t.match(await spend(cluster), refused);
     await cluster.crash("n2", { restart: false });
     t.same(await cluster.validator("n2"), rule, "also of a node that is down");

@@ -1,7 +1,7 @@
 /** A cluster hands out jobs to its workers: what a job costs with many workers, and what happens when a worker or the server fails. */
 
 import { until } from "../../../../../cli/terminal/polling.js";
-import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { ReturningCluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { deferred } from "../../../../../runtime/async/deferred.js";
 import type { Method } from "../../../../../runtime/engines/calls/table.js";
 import { LinkCalls } from "../../../../../runtime/engines/remote/connection.js";
@@ -45,7 +45,7 @@ async function bareClient(t: Test, url: string, token?: string) {
 }
 
 /** Subscribes and claims as a worker does. It counts its wake-ups after that, and reacts to none. */
-async function stalledWorker(t: Test, link: Cluster, queue: string, more: Partial<ClaimRequest> = {}) {
+async function stalledWorker(t: Test, link: ReturningCluster, queue: string, more: Partial<ClaimRequest> = {}) {
   const { store } = jobsIn(link);
   const seen = { wakeUps: 0 };
   const ignore = (): void => undefined;
@@ -58,14 +58,14 @@ async function stalledWorker(t: Test, link: Cluster, queue: string, more: Partia
 }
 
 /** Starts a worker, and resolves when it has run a job. Its handler returns the attempt. */
-async function startWorker(t: Test, link: Cluster, queue: string, options = {}) {
+async function startWorker(t: Test, link: ReturningCluster, queue: string, options = {}) {
   const worker = link.work(queue, (job) => job.attempt, { leaseMs: 60_000, ...options });
   t.teardown(() => worker.close());
   await attemptOfJob(queue);
   return worker;
 }
 
-async function attemptOfJob(queue: string, options = {}, sender: Cluster = cluster): Promise<unknown> {
+async function attemptOfJob(queue: string, options = {}, sender: ReturningCluster = cluster): Promise<unknown> {
   const sent = await sender.send(queue, 0, { ...options });
   if (sent.outcome !== "committed") throw new Error(sent.why.code);
   return sender.queue(queue).result(sent.value, { deadlineMs: WOKEN_MS });

@@ -1,10 +1,10 @@
 /** An application with something for the dashboard to show, and a client for the dashboard's HTTP API. */
 
 import { poll, until } from "../../../../../cli/terminal/polling.js";
-import type { Store } from "../../../../../runtime/client.js";
+import type { ReturningStore } from "../../../../../runtime/client.js";
 import { startsWith, type Test } from "../../../../tap.js";
 
-export type Shop = Pick<Store, "files" | "put" | "get" | "send" | "queue" | "work" | "dashboard">;
+export type Shop = Pick<ReturningStore, "files" | "put" | "get" | "send" | "queue" | "work" | "dashboard">;
 
 export const DECLINED = "the card was <b>declined</b>";
 
