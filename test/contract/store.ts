@@ -31,6 +31,21 @@ rule("a watch from the position of a read begins after the last write that the r
 rule("waits that are ended", (t, [shop]) => cancelledCalls(t, shop));
 rule("calls on many keys", (t, [, other]) => storeCalls(t, other, AT_ONCE));
 
+rule("a compare-and-set passes on the version of an absent key", async (t, [shop]) => {
+  const { key, version } = await shop.get("compared");
+  const set = () => shop.put(key, 1, { checks: [{ key, is: "version", version }] });
+  t.match([await set(), await set()], [{ outcome: "committed" }, { why: { code: "check-failed" } }]);
+});
+
+rule("keys without a limit returns all of them", async (t, [shop]) => {
+  const keys = Array.from({ length: 250 }, (_, number) => `listed/${1000 + number}`);
+  for (let start = 0; start < keys.length; start += 50)
+    await shop.transact(keys.slice(start, start + 50).map((key) => ({ op: "put", key, value: null })));
+  t.same(await shop.keys("listed/"), keys);
+  t.same(await shop.keys("listed/", 2), keys.slice(0, 2));
+  await shop.clear({ prefix: "listed/" });
+});
+
 rule("values, versions and checks", async (t, [shop, other]) => {
   const { txn, outcome } = await shop.put(["a", 1], { b: [1, null] });
   t.equal(outcome, "committed");

@@ -2,7 +2,7 @@
 
 import { open } from "ayes";
 
-const app = await open({ data: "./shop-data", aborts: "throw" });
+const app = await open({ data: "./shop-data" });
 const path = (order: unknown) => `invoices/${order}.txt`;
 const invoice = (order: unknown) => `Invoice ${order}\n${"something that was sold\n".repeat(8000)}`;
 

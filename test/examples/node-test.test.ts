@@ -6,7 +6,7 @@ import { open } from "ayes";
 
 describe("a transfer", () => {
   it("moves all of it", async () => {
-    await using db = await open({ temporary: true, aborts: "throw" });
+    await using db = await open({ temporary: true });
     await db.transact([
       { op: "put", key: "a", value: 7 },
       { op: "put", key: "b", value: 0 },

@@ -42,7 +42,7 @@ participantContract(test, {
 });
 
 test("an object and a key commit together", async () => {
-  await using shop = await open({ temporary: true, aborts: "throw", stores: { pictures: new ObjectStore(dir) } });
+  await using shop = await open({ temporary: true, stores: { pictures: new ObjectStore(dir) } });
   const sell = (stock: number) =>
     shop.transaction(async (t) => {
       const pictures = await t.join("pictures");

@@ -4,7 +4,7 @@ import { open } from "ayes";
 import { test } from "tap";
 
 test("a transfer moves all of it", async (t) => {
-  await using db = await open({ temporary: true, aborts: "throw" });
+  await using db = await open({ temporary: true });
   await db.transact([
     { op: "put", key: "ann", value: 7 },
     { op: "put", key: "bob", value: 0 },

@@ -12,7 +12,7 @@ const orders = sqliteTable("orders", { id: text().primaryKey(), item: text().not
 
 test("Drizzle over SQLite", { timeout: TIMEOUT_MS }, async () => {
   const file = pathOf(temporaryFolder(), "shop.db");
-  await using app = await join({ db: sqlite(file, (db) => drizzle(db)) }, { aborts: "throw" });
+  await using app = await join({ db: sqlite(file, (db) => drizzle(db)) });
   await app.transaction(async (t) => void (await t.join("db")).run(ORDERS));
   const place = (id: string, item: string) =>
     app.transaction(async (t) => {
@@ -32,7 +32,7 @@ test("PGlite", { timeout: TIMEOUT_MS }, async () => {
   const client = await PGlite.create();
   onTestFinished(() => client.close());
   await client.exec(ORDERS);
-  await using app = await join({ db: pglite(client) }, { aborts: "throw" });
+  await using app = await join({ db: pglite(client) });
   await app.transaction(async (t) => {
     await (await t.join("db")).query("insert into orders values ($1, $2)", ["1", "tea"]);
     t.send("emails", "1");

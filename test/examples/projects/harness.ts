@@ -166,7 +166,10 @@ export async function lockOrders(database: Database) {
 /** Runs a worker for the queue "emails" in the test's process. The result lists the orders of the jobs that it has processed. */
 export async function startWorker(database: Database): Promise<() => string[]> {
   const pool = new Pool({ connectionString: database.url }).on("error", () => undefined);
-  const app = await joinDatabases({ db: postgres(pool, { schema: "ayes" }) }, { log: () => undefined });
+  const app = await joinDatabases(
+    { db: postgres(pool, { schema: "ayes" }) },
+    { log: () => undefined, aborts: "return" },
+  );
   onTestFinished(() => app.close().then(() => pool.end()));
   const orderIds: string[] = [];
   app.work<{ orderId: string }>("emails", (job) => void orderIds.push(job.data.orderId));

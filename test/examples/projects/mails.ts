@@ -7,7 +7,7 @@ import type { Library } from "./libraries.js";
 export const invalid = (message: RegExp) => ({ code: "invalid", message: expect.stringMatching(message) });
 
 export async function appOn({ adapter }: Pick<Library, "adapter">) {
-  const app = await join({ db: adapter }, { aborts: "throw", log: () => undefined });
+  const app = await join({ db: adapter }, { log: () => undefined });
   onTestFinished(() => app.close());
   const mails = app.queue<unknown>("mails");
   const drained = async () => {

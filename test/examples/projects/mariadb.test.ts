@@ -28,7 +28,7 @@ afterAll(() => server?.stop());
 
 test.skipIf(NO_MARIADB)("Drizzle over the connection of a transaction", async () => {
   const pool = createPool(server.options);
-  await using shop = await open({ temporary: true, aborts: "throw", stores: { stock: mysql(pool) } });
+  await using shop = await open({ temporary: true, stores: { stock: mysql(pool) } });
   const left = await shop.transaction(async (t) => {
     const db = drizzle(await t.join("stock"));
     await db.insert(items).values({ item: "tea", n: 3 });
@@ -49,7 +49,7 @@ test.skipIf(NO_MARIADB)("Drizzle over the connection of a transaction", async ()
 
 test.skipIf(NO_MARIADB)("Kysely over the connection of a transaction", async () => {
   const pool = createCallbackPool(server.options);
-  await using shop = await open({ temporary: true, aborts: "throw", stores: { stock: mysql(pool) } });
+  await using shop = await open({ temporary: true, stores: { stock: mysql(pool) } });
   await shop.transaction(async (t) => {
     const connection = await t.join("stock");
     const db = new Kysely<Tables>({ dialect: new MysqlDialect({ pool: poolOf(connection) }) });

@@ -118,7 +118,7 @@ describe.skipIf(NO_POSTGRES)("web servers", { timeout: TIMEOUT_MS }, () => {
 
 test("all stored values get another shape", { timeout: TIMEOUT_MS }, async () => {
   const url = await startCluster();
-  await using app = await connect(url, { aborts: "throw" });
+  await using app = await connect(url);
   await app.put("orders/old", { item: "tea", amount: 5 });
   expect(await run([process.execPath, compiled("reshape")], { AYES_URL: url })).toMatchObject({ status: 0 });
   expect((await app.get("orders/old")).value).toEqual({ item: "tea", count: 5 });

@@ -8,7 +8,7 @@ const PATIENCE_MS = 60_000;
 test(
   "a transfer moves all of it",
   async () => {
-    await using db = await open({ temporary: true, aborts: "throw" });
+    await using db = await open({ temporary: true });
     await db.transact([
       { op: "put", key: "ann", value: 7 },
       { op: "put", key: "bob", value: 0 },

@@ -4,13 +4,14 @@ import { EventEmitter } from "node:events";
 import { statSync } from "node:fs";
 import { Readable } from "node:stream";
 import { compileFunction } from "node:vm";
-import { open } from "../../fixture.js";
+import { open } from "../../../runtime/client.js";
 import { contains, t } from "../../tap.js";
 
 /** These programs are JavaScript, where no compiler finds the mistake. */
 type Untyped = ReturnType<typeof JSON.parse>;
 
-const app: Untyped = await open({ temporary: true, replicas: 1, aborts: "throw" });
+// The fixture's wrappers would hide who has made a call.
+const app: Untyped = await open({ temporary: true, replicas: 1 });
 t.teardown(() => app.close());
 const sessions = app.collection("sessions");
 const IDS = ["ann/1", "bob/1", "cy/1"];
@@ -71,7 +72,8 @@ t.test("a filter in place of the options changes nothing", async (t) => {
   }
   for (const action of actions) await t.rejects(action({}, "failed"), refusal);
   t.equal((await sessions.scan()).entries.length, 3);
-  t.equal(await mails.cancelAll({}, "the customer has left"), 1);
+  await t.rejects(mails.cancelAll({}, "the customer has left"), { code: "invalid" });
+  t.match(await mails.counts(), { waiting: 1 });
 });
 
 const refusal = (message: string) => ({ code: "invalid", message: contains(message) });

@@ -46,3 +46,11 @@ t.test("a value that replaces another one counts once", async (t) => {
   await app.transaction(work, { deadlineMs: 120_000 });
   t.equal((await app.get("one")).value, TEXT);
 });
+
+t.test("keys without a limit never returns a part of the keys", async (t) => {
+  await using app = await open({ temporary: true, replicas: 1, aborts: "throw" });
+  await app.transact(Array.from({ length: 9999 }, (_, number) => ({ op: "put", key: `k/${number}`, value: null })));
+  t.equal((await app.keys("k/")).length, 9999);
+  await app.put("k/last", null);
+  await t.rejects(app.keys("k/"), { code: "too-large", message: /keys\(\{ prefix \}\)/ });
+});

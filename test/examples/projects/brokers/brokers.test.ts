@@ -100,7 +100,7 @@ for (const [name, begin, isMissing] of BROKERS) {
     name,
     async () => {
       const broker = await begin();
-      await using shop = await connect(url, { aborts: "throw" });
+      await using shop = await connect(url);
       const run = (way: string) =>
         start([`node_modules/.cache/servers/brokers/${name}-${way}.js`], { ...broker.env, AYES_URL: url });
 

@@ -1,7 +1,7 @@
 import { connect as connectBroker, type Message } from "amqplib";
 import { connect } from "ayes";
 
-const shop = await connect(process.env.AYES_URL ?? "http://127.0.0.1:7411", { aborts: "throw" });
+const shop = await connect(process.env.AYES_URL ?? "http://127.0.0.1:7411");
 const broker = await connectBroker(process.env.AMQP_URL ?? "amqp://127.0.0.1");
 broker.on("close", () => process.exit(1));
 const channel = await broker.createChannel();

@@ -1,7 +1,7 @@
 import { connect } from "ayes";
 import { createClient } from "redis";
 
-const shop = await connect(process.env.AYES_URL ?? "http://127.0.0.1:7411", { aborts: "throw" });
+const shop = await connect(process.env.AYES_URL ?? "http://127.0.0.1:7411");
 const broker = await createClient({ url: process.env.REDIS_URL ?? "redis://127.0.0.1" }).connect();
 const [stream, group, me] = ["payments", "shop", crypto.randomUUID()];
 await broker.xGroupCreate(stream, group, "0", { MKSTREAM: true }).catch(() => "it is there");

@@ -16,7 +16,7 @@ test.skipIf(NO_POSTGRES)(
     const database = await ReplicatedPostgres.start();
     onTestFinished(() => database.stop());
     const pool = new Pool(database.options).on("error", () => undefined);
-    const shop = await join({ orders: postgres(drizzle(pool)) }, { log: () => undefined });
+    const shop = await join({ orders: postgres(drizzle(pool)) }, { log: () => undefined, aborts: "return" });
     let hasFailedOver = false;
     const hold = async () => {
       await database.killPrimary();

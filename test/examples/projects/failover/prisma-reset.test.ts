@@ -16,7 +16,7 @@ test.skipIf(NO_POSTGRES)(
     onTestFinished(() => database.stop());
     const db = new PrismaClient({ adapter: new PrismaPg(database.options) });
     onTestFinished(() => db.$disconnect());
-    await using shop = await join({ orders: postgres(db) }, { log: () => undefined });
+    await using shop = await join({ orders: postgres(db) }, { log: () => undefined, aborts: "return" });
     const action = () => database.address.reset();
     database.address.breakAt({ marker: "'tea'", statement: /select 'tea'/, moment: "before", action });
     const result = await shop.transaction(async (t) => (await t.join("orders")).$queryRaw`select 'tea' as item`, {

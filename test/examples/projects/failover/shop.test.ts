@@ -52,7 +52,7 @@ async function startDatabase(): Promise<ReplicatedPostgres> {
 }
 
 async function sellOut<Tx>(database: ReplicatedPostgres, { store, insert }: Library<Tx>): Promise<void> {
-  await using shop = await join({ orders: store }, { log: () => undefined });
+  await using shop = await join({ orders: store }, { log: () => undefined, aborts: "return" });
   await shop.put("stock", STOCK);
   shop.work<string>("bills", (job) => job.transaction((t) => t.add(`bills/${job.data}`, 1)));
   const refusals: string[] = [];

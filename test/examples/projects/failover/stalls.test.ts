@@ -102,7 +102,7 @@ async function startApp(name: string, open: Open, server: Server, database: stri
   const proxy = closing(await FaultProxy.to(server.socketPath), (proxy) => proxy.close());
   const { adapter } = await open({ ...proxy.options, user: server.user, database } as never, POOL_SIZE);
   const events: string[] = [];
-  const app = await join({ db: adapter }, { log: ({ event }) => void events.push(event) });
+  const app = await join({ db: adapter }, { log: ({ event }) => void events.push(event), aborts: "return" });
   onTestFinished(() => app.close({ deadlineMs: 0 }));
   const queues = ["a", "b", "c"].map((queue) => app.queue<string>(queue));
   const ran: string[] = [];
@@ -198,7 +198,10 @@ test.skipIf(NO_POSTGRES)(
     const warningsOf = async (db: Library["adapter"]) => {
       const warnings: string[] = [];
       await (
-        await join({ db }, { log: ({ event, says }) => void (event === "store-client" && warnings.push(says)) })
+        await join(
+          { db },
+          { log: ({ event, says }) => void (event === "store-client" && warnings.push(says)), aborts: "return" },
+        )
       ).close();
       return warnings.join();
     };

@@ -84,7 +84,7 @@ describe.skipIf(NO_POSTGRES || NO_MARIADB).each(sample(ROLES))("%s", (name) => {
   let both: Awaited<ReturnType<typeof begin>>;
   const begin = () => {
     const store = decides ? postgres(partner) : postgres(partner, { decides: true });
-    return join({ orders: opened.store, stock: store });
+    return join({ orders: opened.store, stock: store }, { aborts: "return" });
   };
   beforeAll(async () => {
     partner = new Pool({ ...first.options, database: "stock" });
@@ -165,7 +165,7 @@ test.skipIf(NO_POSTGRES || NO_MARIADB).each(ON_POSTGRES)(
     const proxy = await FaultProxy.to(first.socketPath);
     const places = { postgres: { ...first.options, ...proxy.options }, mariadb: second.options };
     const opened = await library.open(places, true);
-    const app = await join({ orders: opened.store }, { log: () => undefined });
+    const app = await join({ orders: opened.store }, { log: () => undefined, aborts: "return" });
     onTestFinished(async () => {
       await app.close();
       await opened.close();

@@ -4,7 +4,7 @@ import { createPool } from "mysql2/promise";
 
 const url = String(process.env.DATABASE_URL);
 const knex = createKnex({ client: "mysql2", connection: url });
-const app = await join({ db: mysql(createPool(url)) }, { aborts: "throw" });
+const app = await join({ db: mysql(createPool(url)) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

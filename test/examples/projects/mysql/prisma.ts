@@ -6,7 +6,7 @@ import { PrismaClient } from "shop-prisma-client";
 
 const url = String(process.env.DATABASE_URL);
 const prisma = new PrismaClient({ adapter: new PrismaMariaDb(url) });
-const app = await join({ db: mysql(createPool(url)) }, { aborts: "throw" });
+const app = await join({ db: mysql(createPool(url)) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 await prisma.$transaction(async (tx) => {

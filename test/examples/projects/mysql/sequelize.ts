@@ -6,7 +6,7 @@ const url = String(process.env.DATABASE_URL);
 const sequelize = new Sequelize(url, { logging: false });
 const columns = { id: { type: DataTypes.STRING, primaryKey: true }, item: DataTypes.STRING };
 const Order = sequelize.define("orders", columns, { timestamps: false });
-const app = await join({ db: mysql(createPool(url)) }, { aborts: "throw" });
+const app = await join({ db: mysql(createPool(url)) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

@@ -8,7 +8,7 @@ const Order = new EntitySchema<{ id: string; item: string }>({
   columns: { id: { type: "varchar", primary: true }, item: { type: "varchar" } },
 });
 const source = await new DataSource({ type: "mysql", url, entities: [Order] }).initialize();
-const app = await join({ db: mysql(createPool(url)) }, { aborts: "throw" });
+const app = await join({ db: mysql(createPool(url)) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

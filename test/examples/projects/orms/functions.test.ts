@@ -51,7 +51,7 @@ const MYSQL_WAYS: Way[] = [
 
 async function appOn(library: Library | Promise<Library> | undefined) {
   const { adapter } = (await library) as Library;
-  return closing(await join({ db: adapter }, { aborts: "throw", log: () => undefined }), (app) => app.close());
+  return closing(await join({ db: adapter }, { log: () => undefined }), (app) => app.close());
 }
 
 type App = Awaited<ReturnType<typeof appOn>>;

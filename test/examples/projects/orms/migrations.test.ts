@@ -161,7 +161,7 @@ async function useWithoutSchema({ url }: Database, clientOf = (pool: Pool): obje
   const pool = new Pool({ connectionString: url });
   const warnings: string[] = [];
   const log = ({ event, says }: LogEntry) => void (event === "store-schema" && warnings.push(says));
-  const app = await joinDatabases({ db: postgres(clientOf(pool) as Pool) }, { aborts: "throw", log });
+  const app = await joinDatabases({ db: postgres(clientOf(pool) as Pool) }, { log });
   await app.put("a", 1);
   await app.send("reports", 1);
   await app.close();

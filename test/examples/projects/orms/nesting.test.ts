@@ -17,7 +17,7 @@ import { type Database, ORDERS, TIMEOUT_MS, usePostgres } from "../harness.js";
 type Nest<Tx> = (db: Tx, statement: string, then: () => void) => Promise<unknown>;
 
 async function expectSavepoints<Tx>(database: Database, db: CustomParticipant<Tx>, nest: Nest<Tx>): Promise<void> {
-  await using app = await join({ db }, { aborts: "throw" });
+  await using app = await join({ db });
   const insert = (id: string) => `insert into orders values ('${id}', 'tea')`;
   const fail = () => {
     throw new Error("inner failure");
@@ -78,7 +78,7 @@ describe.skipIf(NO_POSTGRES)("nested transactions", { timeout: TIMEOUT_MS }, () 
     const pool = new Pool({ connectionString: (await createDatabase()).url });
     onTestFinished(() => pool.end());
     const db = postgres(new Kysely({ dialect: new PostgresDialect({ pool }) }));
-    await using app = await join({ db }, { aborts: "throw" });
+    await using app = await join({ db });
     await expect(app.transaction(async (t) => (await t.join("db")).transaction())).rejects.toThrow(/not supported/);
   });
 });

@@ -12,7 +12,7 @@ const TEXT = `${SECRET} ' " \\ $1 ? :name 🍕`;
 type App = Awaited<ReturnType<typeof appOn>>;
 
 async function appOn({ adapter }: Library) {
-  return join({ db: adapter }, { aborts: "throw", log: () => undefined });
+  return join({ db: adapter }, { log: () => undefined });
 }
 
 /** Each job fails once. It then ends as a saga, in a transaction, or by returning. */

@@ -50,12 +50,12 @@ test("Drizzle over PGlite reads keys while a transaction on other keys is prepar
   const startParams = [...PGlite.defaultStartParams, "-c", "max_prepared_transactions=5"];
   const client = closing(await PGlite.create({ startParams }), (db) => db.close());
   const store = () => postgres(drizzleOverPglite(client));
-  const first = await join({ db: store() }, { aborts: "throw" });
+  const first = await join({ db: store() });
   await first.put("a", 1);
   await first.close();
   // This is the lock that a commit holds on a key.
   await client.exec(`begin; select pg_advisory_xact_lock(${0x61796b73}, 5); prepare transaction 'in doubt'`);
-  await using shop = await join({ db: store() }, { aborts: "throw" });
+  await using shop = await join({ db: store() });
   expect((await shop.get("a")).value).toBe(1);
 });
 
@@ -94,7 +94,7 @@ describe.skipIf(NO_POSTGRES)("connections", { timeout: PATIENCE_MS }, () => {
 
   test("a plugin of Kysely does not change values", async () => {
     const db = LIBRARIES.Kysely(server.options).withPlugin(new ParseJSONResultsPlugin());
-    await using shop = await join({ db: postgres(db) }, { aborts: "throw" });
+    await using shop = await join({ db: postgres(db) });
     await shop.put("order", { item: "tea" });
     expect((await shop.get("order")).value).toEqual({ item: "tea" });
     const read = shop.transaction((t) => t.join("db").then(() => t.get("order")));
@@ -103,7 +103,7 @@ describe.skipIf(NO_POSTGRES)("connections", { timeout: PATIENCE_MS }, () => {
 
   test.for(Object.entries(LIBRARIES))("%s leaves a standby that it has connected to", async ([name, open]) => {
     const admin = poolOf(server.options);
-    await using other = await join({ db: postgres(admin) }, { aborts: "throw" });
+    await using other = await join({ db: postgres(admin) });
     await other.put(name, "old");
     const standby = await PostgresServer.startStandbyOf(server);
     onTestFinished(() => standby.stop());
@@ -111,7 +111,7 @@ describe.skipIf(NO_POSTGRES)("connections", { timeout: PATIENCE_MS }, () => {
     const address = await FaultProxy.to(server.socketPath);
     onTestFinished(() => address.close());
     const db = (await open({ ...server.options, ...address.options })) as Pool;
-    await using shop = await join({ db: postgres(db) }, { aborts: "throw" });
+    await using shop = await join({ db: postgres(db) });
     await other.put(name, "new");
 
     address.target = standby.socketPath;

@@ -15,7 +15,7 @@ test.skipIf(NO_POSTGRES)(
   async () => {
     await using server = await startServer();
     const db = drizzle(new Pool(server.options), { schema: { orders } });
-    await using shop = await open({ temporary: true, aborts: "throw", stores: { orders: postgres(db) } });
+    await using shop = await open({ temporary: true, stores: { orders: postgres(db) } });
     const place = (id: string, item: string) =>
       shop.transaction(async (t) => {
         const tx = await t.join("orders");
@@ -39,7 +39,7 @@ test.skipIf(NO_POSTGRES)(
   async () => {
     await using server = await startServer();
     const pool = new Pool(server.options);
-    await using shop = await open({ temporary: true, aborts: "throw", stores: { orders: postgres(pool) } });
+    await using shop = await open({ temporary: true, stores: { orders: postgres(pool) } });
     const sale = shop.transaction(async (t) => {
       const db = drizzle(await t.join("orders"));
       await db.transaction((inner) => inner.insert(orders).values({ id: "1", item: "tea" }));

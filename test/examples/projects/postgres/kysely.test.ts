@@ -13,7 +13,7 @@ test.skipIf(NO_POSTGRES)(
   async () => {
     await using server = await startServer();
     const db = new Kysely<Tables>({ dialect: new PostgresDialect({ pool: new Pool(server.options) }) });
-    await using shop = await open({ temporary: true, aborts: "throw", stores: { orders: postgres(db) } });
+    await using shop = await open({ temporary: true, stores: { orders: postgres(db) } });
     const place = (id: string, item: string) =>
       shop.transaction(async (t) => {
         const tx = await t.join("orders");

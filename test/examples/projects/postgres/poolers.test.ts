@@ -84,8 +84,8 @@ describe.skipIf(NO_POSTGRES || NO_PGBOUNCER).for(["transaction", "session"] as c
     const libraries = sample(Object.entries(LIBRARIES), { first: mode === "transaction" ? 0 : 1 });
     test.for(libraries)("%s", { timeout: TIMEOUT_MS }, async ([name, open]) => {
       const { db, insert } = await open(pooler.options);
-      await using sender = await join({ db }, { aborts: "throw" });
-      await using receiver = await join({ db: (await open(pooler.options)).db }, { aborts: "throw" });
+      await using sender = await join({ db });
+      await using receiver = await join({ db: (await open(pooler.options)).db });
       receiver.work(name, (job) => job.transaction((t) => t.add(`${name}/bills`, 1)));
       const watch = receiver.watch({ prefix: `${name}/sold` });
       await watch.started;
@@ -119,7 +119,7 @@ describe.skipIf(NO_POSTGRES || NO_PGBOUNCER).for(["transaction", "session"] as c
       onTestFinished(() => other.stop());
       const stores = { pooled: postgres(poolOf(pooler.options)), other: postgres(poolOf(other.options)) };
       const both = async () => {
-        await using app = await join(stores, { aborts: "throw" });
+        await using app = await join(stores);
         await app.transaction(async (t) => {
           await (await t.join("other")).query(ORDERS);
           await (await t.join("pooled")).query(INSERT, ["both"]);

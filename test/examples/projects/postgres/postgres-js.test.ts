@@ -12,7 +12,7 @@ test.skipIf(NO_POSTGRES)(
   async () => {
     await using server = await startServer();
     const db = connectTo(server.options);
-    await using shop = await open({ temporary: true, aborts: "throw", stores: { orders: postgres(db) } });
+    await using shop = await open({ temporary: true, stores: { orders: postgres(db) } });
     const place = (id: string, item: string) =>
       shop.transaction(async (t) => {
         const sql = await t.join("orders");

@@ -11,7 +11,7 @@ test.skipIf(NO_POSTGRES)(
   async () => {
     await using server = await startServer();
     const db = new PrismaClient({ adapter: new PrismaPg(server.options) });
-    await using shop = await open({ temporary: true, aborts: "throw", stores: { orders: postgres(db) } });
+    await using shop = await open({ temporary: true, stores: { orders: postgres(db) } });
     const place = (id: string, item: string) =>
       shop.transaction(async (t) => {
         const tx = await t.join("orders");
@@ -24,7 +24,7 @@ test.skipIf(NO_POSTGRES)(
     await expect(place("2", "")).rejects.toThrow("nothing was ordered");
     expect(await db.orders.findMany()).toEqual([{ id: "1", item: "tea" }]);
     expect((await shop.get(["sold", "1"])).value).toBe("tea");
-    await using keys = await join({ orders: postgres(db) }, { aborts: "throw" });
+    await using keys = await join({ orders: postgres(db) });
     await keys.put("tea", "it's :hot?");
     expect((await keys.get("tea")).value).toBe("it's :hot?");
     await db.$disconnect();

@@ -17,7 +17,7 @@ test.skipIf(NO_POSTGRES)(
     const { host, user: username, database } = server.options;
     const db = new DataSource({ type: "postgres", host, username, database, entities: [Order] });
     await db.initialize();
-    await using shop = await open({ temporary: true, aborts: "throw", stores: { orders: postgres(db) } });
+    await using shop = await open({ temporary: true, stores: { orders: postgres(db) } });
     const place = (id: string, item: string) =>
       shop.transaction(async (t) => {
         const orders = (await t.join("orders")).getRepository(Order);

@@ -8,9 +8,9 @@ import { Pool } from "pg";
 export async function check(entry: string): Promise<string> {
   const pool = new Pool({ connectionString: process.env.DATABASE_URL });
   const stores = { db: postgres(pool) };
-  const options = { aborts: "throw", stores } as const;
+  const options = { stores };
   const app = await (entry === "join"
-    ? join(stores, { aborts: "throw" })
+    ? join(stores)
     : entry === "connect"
       ? connect(process.env.AYES_URL ?? "", options)
       : open({ temporary: true, ...options }));

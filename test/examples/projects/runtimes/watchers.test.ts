@@ -16,7 +16,7 @@ const APPLICATION = `import { setTimeout as sleep } from "node:timers/promises";
 import { open } from "ayes";
 const edition = "first";
 console.log(edition, "starts");
-const app = await open({ data: "./shop-data", aborts: "throw" });
+const app = await open({ data: "./shop-data" });
 for (let count = 0; count < 4; count += 1) await app.put(edition, await sleep(500, 10), { deadlineMs: 60_000 });
 console.log(edition, "is up with " + (await app.get("first", { deadlineMs: 60_000 })).value);
 setInterval(() => undefined, 1000);`;

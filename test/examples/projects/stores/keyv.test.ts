@@ -6,7 +6,7 @@ import Keyv from "keyv";
 import * as vitest from "vitest";
 import { KeyvStore } from "./keyv.js";
 
-const cluster = await open({ temporary: true, replicas: 1, aborts: "throw" });
+const cluster = await open({ temporary: true, replicas: 1 });
 vitest.afterAll(() => cluster.close());
 vitest.vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 

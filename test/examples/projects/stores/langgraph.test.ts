@@ -5,7 +5,7 @@ import { open } from "ayes";
 import * as vitest from "vitest";
 import { Checkpoints } from "./langgraph.js";
 
-const cluster = await open({ temporary: true, replicas: 1, aborts: "throw" });
+const cluster = await open({ temporary: true, replicas: 1 });
 vitest.afterAll(() => cluster.close());
 vitest.vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 // The suite takes them for globals.

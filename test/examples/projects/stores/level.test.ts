@@ -21,7 +21,7 @@ const SAMPLE = ["put-get-del", "get-many", "batch", "clear-range", "iterator-no-
 test(
   "a store keeps what Level promises",
   async () => {
-    await using cluster = await open({ temporary: true, replicas: 1, aborts: "throw" });
+    await using cluster = await open({ temporary: true, replicas: 1 });
     const harness = createHarness();
     const checks: Row[] = [];
     const results = harness.createStream({ objectMode: true });

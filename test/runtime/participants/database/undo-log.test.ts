@@ -1,12 +1,13 @@
-/** A rollback to a savepoint undoes the jobs of `t` since that savepoint. The libraries are in test/examples/projects/orms. */
+/** A rollback to a savepoint undoes the jobs, keys, files and callbacks of `t` since that savepoint. The libraries are in test/examples/projects/orms. */
 
-import { join } from "../../../fixture.js";
+import { readdirSync, readFileSync } from "node:fs";
+import { join, open } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { appOn, drained } from "../../jobs/tables/scene.js";
 
-/** A number writes a row and sends a job, and a text is a statement. */
+/** A number writes a row, two keys and a file, and adds a job and a callback, and a text is a statement. */
 const SCRIPTS: readonly (readonly (string | number)[])[] = [
   ["begin", 1, "rollback"],
   [1, "begin", 2, "begin", 3, "commit", "rollback", 4, "begin", 5, "commit"],
@@ -21,15 +22,32 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   const app = await appOn(t, database);
   await database.query("create table notes (number integer)");
   for (const script of SCRIPTS) {
+    const called: number[] = [];
     await app.transaction(async (tx) => {
+      tx.put("last", 0);
+      tx.put("sum", 0);
+      await tx.clear({ prefix: "notes/" });
+      await tx.files.write("last", "0");
       const db = await tx.join("db");
       for (const step of script) {
-        if (typeof step === "number") tx.send("q", step);
+        if (typeof step === "number") {
+          tx.send("q", step);
+          tx.put("last", step);
+          tx.add("sum", step);
+          tx.put(`notes/${step}`, step);
+          tx.afterCommit(() => called.push(step));
+          await tx.files.write("last", String(step));
+        }
         await db.query(typeof step === "number" ? `insert into notes values (${step})` : step).catch(() => undefined);
       }
     });
     const rows = await database.query("delete from notes returning number");
-    t.strictSame(await drained(app.queue("q")), rows.map(({ number }) => number).sort(), script.join(", "));
+    const kept = rows.map(({ number }) => number as number).sort();
+    const notes = (await app.scan({ prefix: "notes/" })).entries.map(({ value }) => value);
+    t.strictSame([await drained(app.queue("q")), notes, called], [kept, kept, kept], script.join(", "));
+    const [last, sum] = [kept.at(-1) ?? 0, kept.reduce((sum, number) => sum + number, 0)];
+    t.match(await app.read(["last", "sum"]), [{ value: last }, { value: sum }]);
+    t.equal(await (await app.files.read("last")).text(), String(last));
   }
 
   const stores = { db: database.store({}, true), other: (await server.database()).store() };
@@ -46,4 +64,35 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   await cancelInSavepoint(false);
   await t.rejects(cancelInSavepoint(true), { code: "invalid", message: /only one of the transaction's databases/ });
   t.strictSame(await drained(app.queue("q")), ["kept"]);
+  const putInSavepoint = both.transaction(async (tx) => {
+    const [db] = [await tx.join("db"), await tx.join("other")];
+    await db.query("begin");
+    tx.put("ambiguous", 1);
+    await db.query("rollback");
+  });
+  await t.rejects(putInSavepoint, { code: "invalid", message: /only one of the transaction's databases/ });
+
+  await using cluster = await open({ temporary: true, replicas: 1, stores: { db: (await server.database()).store() } });
+  const dir = t.testdir({ "kept.txt": "old" });
+  await cluster.folders.attach("site", dir);
+  const result = await cluster.transaction(async (tx) => {
+    const [db, site] = [await tx.join("db"), tx.folder("site")];
+    await site.write("before.txt", "before");
+    await db.query("begin");
+    tx.put("gift", 1);
+    await Promise.all([
+      site.write("before.txt", "inside"),
+      site.write("inside.txt", "inside"),
+      site.delete("kept.txt"),
+    ]);
+    await db.query("rollback");
+    return (await tx.get("gift")).value;
+  });
+  t.match(result, { outcome: "committed", value: undefined });
+  t.match(await cluster.get("gift"), { value: undefined });
+  t.same(
+    readdirSync(dir).filter((name) => name.endsWith(".txt")),
+    ["before.txt", "kept.txt"],
+  );
+  t.equal(readFileSync(`${dir}/before.txt`, "utf8"), "before");
 });
