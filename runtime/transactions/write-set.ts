@@ -2,7 +2,7 @@
 
 import { isUint8Array } from "node:util/types";
 import { fileKey, pathIn } from "../../actors/data/file.js";
-import { compareKeys, isWithin, type RangeQuery } from "../../actors/data/key-order.js";
+import { compareKeys, isHiddenKey, isWithin, type RangeQuery } from "../../actors/data/key-order.js";
 import { isDeletion, isReading, writeOf } from "../../actors/data/operations.js";
 import type { ClientOperation as CoreOperation, Value as CoreValue } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
@@ -55,7 +55,8 @@ export class Draft {
     };
     const before = all.get(name);
     set(operation);
-    this.#onRollback(() => set(before));
+    // Ayes writes its hidden keys after the function has returned, so they belong to none of its savepoints.
+    if (!isHiddenKey(name)) this.#onRollback(() => set(before));
   }
 
   /** Validates a check, and counts it towards the size of the transaction. */

@@ -41,9 +41,8 @@ export const QUEUE_CASES: Record<string, Case> = {
     t.match(await queue.get("a"), { state: "failed" });
     t.strictSame(await Promise.all(["a"].map(queue.cancel, queue)), [true]);
     t.throws(() => queue.work(() => null, { retryLimit: 1 } as object), { message: /Use maxAttempts/ });
-    const unknown = `timeout of ${performance.now()}`;
-    await queue.work(() => null).close({ [unknown]: 100 });
-    t.match(await takeWarning(unknown), /close: unknown option .*deadlineMs/);
+    await using worker = queue.work(() => null);
+    await t.rejects(worker.close({ timeout: 100 } as object), { message: /close: unknown option .*deadlineMs/ });
   },
 
   async "a result reaches another process"(t, { queue, remote }) {

@@ -70,9 +70,8 @@ for (const [name, keyOf] of NAMES) {
     t.match((await orders.scan({ start: 1, end: 3 })).entries.length, 1);
     t.match((await orders.scan({ after: 1 })).entries.length, 1);
     t.match((await orders.scan({ start: 3, after: 1 })).entries.length, 1, "a bound holds beside `after`");
-    t.intercept(process, "emitWarning", { value: () => undefined });
     const foreign = { rest: { prefix: "shop" }, prefix: "shop" } as object;
-    t.same((await orders.scan(foreign)).entries.length, 2, "nobody leaves the collection by a query");
+    await t.rejects(orders.scan(foreign), { code: "invalid" }, "nobody leaves the collection by a query");
 
     const seen: unknown[] = [];
     for await (const { changes } of watch) {

@@ -32,8 +32,9 @@ for (const kind of sampledKinds("MariaDB")) {
       const stream = Readable.from([LARGE]);
       const result = await app.transaction(async (tx) => {
         const db = await tx.join("shop");
-        await db.query("savepoint early");
         await tx.files.write("first", stream);
+        await db.query("savepoint early");
+        await tx.files.write("first", MEDIUM);
         await db.query("rollback to savepoint early");
         await db.query("insert into orders values (1)");
       });

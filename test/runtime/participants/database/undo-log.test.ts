@@ -1,6 +1,7 @@
 /** A rollback to a savepoint undoes the jobs, keys, files and callbacks of `t` since that savepoint. The libraries are in test/examples/projects/orms. */
 
 import { readdirSync, readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { join, open } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
@@ -49,6 +50,21 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     t.match(await app.read(["last", "sum"]), [{ value: last }, { value: sum }]);
     t.equal(await (await app.files.read("last")).text(), String(last));
   }
+
+  // The transaction waits for the job's schema after the function has returned.
+  const late = () =>
+    app.transaction(
+      async (tx) => {
+        const db = await tx.join("db");
+        const validate = () => sleep(100).then(() => db.query("rollback to late").then(() => ({ value: null })));
+        tx.send(app.queue("late", { "~standard": { version: 1, vendor: "test", validate } }), null);
+        tx.add("runs", 1);
+        await db.query("savepoint late");
+      },
+      { id: "once" },
+    );
+  await late().then(late);
+  t.match(await app.get("runs"), { value: 1 }, "a rollback after the function's return spares the record of its id");
 
   const stores = { db: database.store({}, true), other: (await server.database()).store() };
   await using both = await join(stores, { aborts: "throw" });
