@@ -28,7 +28,8 @@ export type ClientOperation =
   /** `ttlMs`: how long until the key expires; `expiresAt` follows from it, by the clock of the program that asked. */
   | { op: "put"; key: Key; value: Value; ttlMs?: Millis; expiresAt?: Millis }
   | { op: "del"; key: Key }
-  | { op: "add"; key: Key; delta: number }
+  /** The lifetime applies only if the addition creates the key. An existing key keeps its own. */
+  | { op: "add"; key: Key; delta: number; ttlMs?: Millis; expiresAt?: Millis }
   /** Copies the value of `source`. */
   | { op: "copy"; key: Key; source: Key };
 

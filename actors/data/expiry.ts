@@ -7,7 +7,7 @@ import type { Env } from "../protocol.js";
 import type { Prepared } from "../record.js";
 import type { Expire, Key, KeyRange, Millis, Operation, TxnId, Write } from "../transaction.js";
 import { OWN, prefixRange } from "./key-order.js";
-import { lifetimeOf } from "./operations.js";
+import { isReading, lifetimeOf } from "./operations.js";
 
 const ROWS = `${OWN}expires/`;
 /** The index: one row for each key that expires. */
@@ -80,8 +80,12 @@ export function expired({ key, at }: Expire, version: TxnId, env: Pick<Env, "rea
   return [row, ...(isAsPut ? [key] : [])].map((gone) => ({ key: gone, value: undefined, version }));
 }
 
-/** The rows that an operation locks. The row that a write deletes needs no check, because a transaction that locks a row also locks its key. */
+/**
+ * The rows that an operation is known to write. A row that depends on the stored key needs no check for conflicts, because a transaction
+ * that locks a row also locks its key.
+ */
 export function rowsOf(operation: Operation): Key[] {
+  if (isReading(operation)) return [];
   const at = operation.op === "expire" ? operation.at : lifetimeOf(operation).expiresAt;
   return at === undefined ? [] : [expiryKey(at, operation.key)];
 }

@@ -17,8 +17,8 @@ type Meaning<Of> = {
   reads(operation: Of): Key | undefined;
   /** The new value of the operation's key, or the reason for an abort. `read` is the value of the key that `reads` names. */
   leaves: "nothing" | ((operation: Of, read: Value | undefined) => Value | Pick<Why, "code" | "detail">);
-  /** The lifetime of the new value, which replaces that of the old value. */
-  lifetime(operation: Of): Lifetime;
+  /** The lifetime of the new value. `old` is what the key holds, unless it is absent or has expired. */
+  lifetime(operation: Of, old: Lifetime | undefined): Lifetime;
   /** The data that the operation carries. It counts towards the size of a transaction. */
   payload(operation: Of): Value | undefined;
   /** All else that distinguishes two requests of this kind for one key. Fingerprints are stored, so these texts must never change. */
@@ -46,9 +46,9 @@ const MEANINGS = {
   add: {
     reads: ({ key }): Key => key,
     leaves: ({ delta }, read) => addTo(read, delta),
-    lifetime: unlimited,
+    lifetime: (add, old): Lifetime => old ?? add,
     payload: none,
-    parameters: ({ delta }) => [String(delta)],
+    parameters: ({ delta, ttlMs }) => (ttlMs === undefined ? [String(delta)] : [String(delta), String(ttlMs)]),
   },
   copy: {
     reads: ({ source }): Key => source,
@@ -91,9 +91,12 @@ export function writeOf(operation: Operation, version: TxnId, read: (key: Key) =
   return typeof value === "string" || !("code" in value) ? { key, value, version } : { ...value, key: source ?? key };
 }
 
-/** The result may have further fields, so read its fields instead of spreading it. */
-export function lifetimeOf(operation: Operation): Lifetime {
-  return meaningOf(operation).lifetime(operation);
+/**
+ * The lifetime of the key after an operation. Without `old`, it is the lifetime that the operation asks for. The result may have further
+ * fields, so read its fields instead of spreading it.
+ */
+export function lifetimeOf(operation: Operation, old?: Lifetime): Lifetime {
+  return meaningOf(operation).lifetime(operation, old);
 }
 
 export function payloadOf(operation: Operation): Value | undefined {

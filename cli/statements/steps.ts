@@ -28,7 +28,9 @@ export async function loadOperation(
   if (step.kind === "put") {
     return { op: "put", key, value: await load(step.value, readFile), ...compact({ ttlMs: step.ttlMs }) };
   }
-  return step.kind === "del" ? { op: "del", key } : { op: "add", key, delta: step.delta };
+  return step.kind === "del"
+    ? { op: "del", key }
+    : { op: "add", key, delta: step.delta, ...compact({ ttlMs: step.ttlMs }) };
 }
 
 /** Loads the value that a check compares with. */

@@ -33,27 +33,30 @@ export type Storable<T> = T extends Value
           : Storable<T[Name]> | (undefined extends T[Name] ? undefined : never);
       };
 
+/** When a key that is put expires. With neither field it never expires, even if its old value had an expiry. */
+export type Expiry = {
+  /** The key expires after this many milliseconds: 1 ms to ten years. */
+  ttlMs?: number;
+  /** An alternative to `ttlMs`: when the key expires, in milliseconds since 1970. */
+  expiresAt?: number;
+};
+
+/** The expiry of a key that `add` or `update` creates. An existing key keeps its expiry, or stays without an expiry. */
+export type InitialExpiry = {
+  /** If the key is absent or has expired, the new key expires after this many milliseconds: 1 ms to ten years. Default: never. */
+  ttlMs?: number;
+};
+
 /**
  * One write in `transact()`.
  * - `put` sets a key.
  * - `del` deletes a key, if it exists.
- * - `add` adds an integer to the number in a key. A missing key counts as 0.
+ * - `add` adds an integer to the number in a key. A missing key counts as 0. An existing key keeps its expiry.
  */
 export type Operation<Written = WritableValue> =
-  | {
-      op: "put";
-      key: Key;
-      value: Written;
-      /**
-       * Deletes the key after this many milliseconds, unless it is written again first: 1 ms to ten years. Default:
-       * never.
-       */
-      ttlMs?: number;
-      /** An alternative to `ttlMs`: when the key expires, in milliseconds since 1970. */
-      expiresAt?: number;
-    }
+  | ({ op: "put"; key: Key; value: Written } & Expiry)
   | { op: "del"; key: Key }
-  | { op: "add"; key: Key; delta: number }
+  | ({ op: "add"; key: Key; delta: number } & InitialExpiry)
   | FileOperation;
 
 /**
@@ -103,12 +106,7 @@ export type TransactOptions = {
 };
 
 /** Options of `put()`. */
-export type PutOptions = TransactOptions & {
-  /**
-   * Deletes the key after this many milliseconds, unless it is written again first: 1 ms to ten years. Default: never.
-   */
-  ttlMs?: number;
-};
+export type PutOptions = TransactOptions & Expiry;
 
 /** Options of `del()`. */
 export type DelOptions = TransactOptions & {

@@ -7,10 +7,11 @@ import type { CloseOptions } from "./jobs.js";
 import type {
   Check,
   DelOptions,
+  Expiry,
+  InitialExpiry,
   Key,
   Operation,
   OutcomeAnswer,
-  PutOptions,
   Result,
   Storable,
   TransactOptions,
@@ -54,7 +55,7 @@ export type StoreTransactOptions = Pick<TransactOptions, "id" | "deadlineMs" | "
   checks?: readonly Check[];
 };
 /** Options of `put()` in a `Store`. */
-export type StorePutOptions = StoreTransactOptions & Pick<PutOptions, "ttlMs">;
+export type StorePutOptions = StoreTransactOptions & Expiry;
 /** Options of `del()` in a `Store`. */
 export type StoreDelOptions = StoreTransactOptions & Pick<DelOptions, "existed">;
 /** Options of `transaction()` and `update()` in a `Store`. */
@@ -137,12 +138,12 @@ export interface Store<Joined = NoStores>
   ): Promise<FunctionResult<TransactionValue<T, Given>>>;
   /**
    * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
-   * As in `transaction()`, `change` may run several times. The `value` of the result is the new value.
+   * As in `transaction()`, `change` may run several times. The `value` of the result is the new value. The key keeps its expiry.
    */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
-    options?: StoreFunctionOptions,
+    options?: StoreFunctionOptions & InitialExpiry,
   ): Promise<FunctionResult<New>>;
   /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
   collection<T = Value>(name: CollectionName): Collection<T, Storable<T>>;
@@ -218,12 +219,12 @@ export interface ThrowingStore<Joined = NoStores>
   ): Promise<TransactionValue<T, Given>>;
   /**
    * Atomically replaces the value of a key with `change(value)`, and resolves with the new value. `change` may run
-   * several times.
+   * several times. The key keeps its expiry.
    */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
-    options?: StoreFunctionOptions,
+    options?: StoreFunctionOptions & InitialExpiry,
   ): Promise<New>;
   /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
   collection<T = Value>(name: CollectionName): ThrowingCollection<T, Storable<T>>;

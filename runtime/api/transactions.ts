@@ -6,7 +6,7 @@ import type { Why } from "./errors.js";
 import type { TransactionFiles } from "./files.js";
 import type { TransactionFolder } from "./folders.js";
 import type { JobOptions } from "./jobs.js";
-import type { Check, Key, Storable, Value } from "./operations.js";
+import type { Check, Expiry, InitialExpiry, Key, Storable, Value } from "./operations.js";
 import type { HandleOf, JoinOptions, NoStores } from "./participants.js";
 import type { Sendable } from "./payloads.js";
 import type { AnyQueue } from "./queues.js";
@@ -29,8 +29,8 @@ export interface Transaction<Joined = NoStores> {
   scanAll<T = Value>(query?: ScanQuery): AsyncIterable<Entry<T>>;
   /** Reads one page of the keys in a range, without their values. */
   keys(query?: ScanQuery): Promise<KeyPage>;
-  /** Sets a key when the transaction commits. With `ttlMs` (1 ms to ten years), the key expires after that time. */
-  put<T>(key: Key, value: Storable<T>, options?: { ttlMs?: number }): void;
+  /** Sets a key when the transaction commits. The key expires only if `ttlMs` or `expiresAt` says so. */
+  put<T>(key: Key, value: Storable<T>, options?: Expiry): void;
   /** Deletes a key when the transaction commits. */
   del(key: Key): void;
   /** Deletes a key when the transaction commits, and resolves with whether it existed. */
@@ -39,9 +39,9 @@ export interface Transaction<Joined = NoStores> {
   clear(query: ClearQuery): Promise<number>;
   /**
    * Adds an integer to the number in a key. A missing key counts as 0. Unless the transaction also reads the key, a
-   * concurrent change of its value does not cause a retry.
+   * concurrent change of its value does not cause a retry. An existing key keeps its expiry.
    */
-  add(key: Key, delta: number): void;
+  add(key: Key, delta: number, options?: InitialExpiry): void;
   /** Returns an existing collection, bound to this transaction. */
   collection<T, Input>(collection: AnyCollection<T, Input>): TransactionCollection<T, Input>;
   /** Returns a typed view of the keys that start with `name`, bound to this transaction. */

@@ -26,8 +26,8 @@ import { encodeFrame, FrameReader } from "./frames.js";
 /** Where a machine listens for lines, by the header `upgrade`. */
 export const LINE_PATH = "/v1/line";
 export const LINE_NAME = "ayes-line";
-/** The version of the frames. Raised when older machines would misread what is said. */
-const VERSION = 4;
+/** The version of the frames. Raised when older machines would misread what is said, or vote other writes. */
+const VERSION = 5;
 
 const SAME_RELEASE = "Install the same release on all machines";
 

@@ -10,7 +10,7 @@ import type { TransactionFiles } from "../api/files.js";
 import type { TransactionFolder } from "../api/folders.js";
 import type { SendOptions } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
-import type { Check, Key, Operation, Storable, Value } from "../api/operations.js";
+import type { Check, Expiry, InitialExpiry, Key, Operation, Storable, Value } from "../api/operations.js";
 import type { JoinOptions } from "../api/participants.js";
 import type {
   ClearQuery,
@@ -31,11 +31,13 @@ import { flawOf } from "../engines/retries.js";
 import { JobDraft } from "../jobs/job-draft.js";
 import { refusing } from "../participants/database/statement-gate.js";
 import { copying, copyOfArgument } from "../support/copied-arguments.js";
+import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkKey } from "../validation/keys.js";
 import { warnIfIgnored, warnOfOptions } from "../validation/options.js";
 import { checkScan, scanOf } from "../validation/reads.js";
+import { checkTtl } from "../validation/transactions.js";
 import { AfterCommit } from "./after-commit.js";
 import { clearIn } from "./clear.js";
 import { DraftCollection } from "./collections.js";
@@ -45,7 +47,7 @@ import { AttemptFiles, type Rows } from "./files/transaction-files.js";
 import { isOver, PendingCalls, returnedBefore } from "./pending-calls.js";
 import { NOTHING, Reads, readsTooMuch, takeBatch, together, type Wanted } from "./read-set.js";
 import { entriesInGrowingPages, keyPageOf, pageOf } from "./scans.js";
-import { Draft } from "./write-set.js";
+import { Draft, PUT_UPDATED } from "./write-set.js";
 
 /** Reads at one replica: at any, unless it is named. */
 export type Look = (query: SnapshotQuery, replica: string | undefined) => Promise<Snapshot>;
@@ -171,7 +173,7 @@ export class Attempt implements Transaction {
     return this.#calls.track(joining);
   }
 
-  put<T>(key: Key, value: Storable<T>, options: { ttlMs?: number } = {}): void {
+  put<T>(key: Key, value: Storable<T>, options: Expiry = {}): void {
     warnIfIgnored("t.put", options);
     this.write({ ...options, op: "put", key, value: value as Value });
   }
@@ -199,9 +201,15 @@ export class Attempt implements Transaction {
     return this.#calls.write("t.clear", clearIn(this, copyOfArgument(query), options));
   }
 
-  add(key: Key, delta: number, options?: unknown): void {
-    warnOfOptions("t.add", options, {});
-    this.write({ op: "add", key, delta });
+  add(key: Key, delta: number, options?: InitialExpiry): void {
+    warnOfOptions("t.add", options, { ttlMs: "checked" });
+    this.write({ op: "add", key, delta, ...compact({ ttlMs: options?.ttlMs }) });
+  }
+
+  [PUT_UPDATED](key: Key, value: Value, ttlMs: number | undefined): void {
+    const [checked, initial] = [checkKey(key), checkTtl(ttlMs)];
+    const kept = this.#draft.lifetime(checked, this.#reads.lifetime(checked)) ?? initial;
+    this.write({ op: "put", key, value, ...compact({ ttlMs: kept.ttlMs, expiresAt: kept.expiresAt }) });
   }
 
   write(operation: Operation): void {
@@ -384,7 +392,7 @@ export class Attempt implements Transaction {
     this.#expected = NOTHING;
     this.#reads.forgetAhead();
     const look = async (wanted: Wanted) => {
-      const query = { ...wanted, keys: wanted.keys.map(shownKey), held: this.#reads.checks() };
+      const query = { ...wanted, keys: wanted.keys.map(shownKey), held: this.#reads.checks(), expiries: true };
       return { wanted, snapshot: await this.#look(query, this.#replica) };
     };
     if (expected.keys.length + expected.scans.length === 0) return look(together(batch));

@@ -1,10 +1,12 @@
 /** Reads of an attempt, and reads of the attempt before that are asked for in advance. */
 
 import { pathIn } from "../../actors/data/file.js";
+import type { Lifetime } from "../../actors/data/operations.js";
 import { AyesError, because } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Check } from "../api/operations.js";
 import type { ReadResult, ScanPage, Snapshot, SnapshotScan } from "../api/reads.js";
+import { compact } from "../support/defined-properties.js";
 import { grouped } from "../support/text.js";
 
 /** Keys and ranges for one call; keys as the core has them. */
@@ -17,6 +19,14 @@ export class Reads {
   readonly #pages = new Map<string, { query: SnapshotScan; page: ScanPage }>();
   /** Reads in advance that the function has not asked for yet. */
   #ahead: { keys: Map<string, ReadResult>; pages: Map<string, ScanPage> } = { keys: new Map(), pages: new Map() };
+  /** When the keys that were read expire, in milliseconds since 1970. */
+  #expiries: Map<ReadResult, number> | undefined;
+
+  /** The lifetime of a key that the function has read, or undefined if the key is absent. */
+  lifetime(key: string): Lifetime | undefined {
+    const read = this.#keys.get(key);
+    return read?.version === undefined ? undefined : compact({ expiresAt: this.#expiries?.get(read) });
+  }
 
   key(key: string): ReadResult | undefined {
     const ahead = this.#ahead.keys.get(key);
@@ -44,10 +54,15 @@ export class Reads {
     this.#ahead = { keys: new Map(), pages: new Map() };
   }
 
-  take({ keys, scans }: Wanted, { entries, pages }: Snapshot): void {
+  take({ keys, scans }: Wanted, { entries, pages, expiries }: Snapshot): void {
     for (const [index, key] of keys.entries()) {
       const entry = entries[index];
-      if (entry) this.#ahead.keys.set(key, entry);
+      if (!entry) continue;
+      this.#ahead.keys.set(key, entry);
+      const expiresAt = expiries?.[index];
+      if (!expiresAt) continue;
+      this.#expiries ??= new Map();
+      this.#expiries.set(entry, expiresAt);
     }
     for (const [index, query] of scans.entries()) {
       const page = pages[index];

@@ -19,6 +19,7 @@ import type {
 import type { Log } from "../api/log.js";
 import type {
   DelOptions,
+  InitialExpiry,
   Key,
   Operation,
   OutcomeAnswer,
@@ -67,9 +68,10 @@ import { DEFAULT_FUNCTION_MS, runFunction, type Shared } from "./retry-loop.js";
 import { send } from "./sends.js";
 import { StoreUploads } from "./uploads.js";
 import { Watcher } from "./watch.js";
+import { putUpdated } from "./write-set.js";
 
 /** `transact` checks the options too, but cannot suggest the one that only `put` or `del` has. */
-const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs"];
+const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs", "expiresAt"];
 const DEL_FIELDS = [...OPTION_FIELDS, "existed"];
 
 export type StoreOptions = {
@@ -188,8 +190,8 @@ export class EngineStore extends ReadMethods implements Store {
 
   put<T>(key: Key, value: Storable<T>, given: PutOptions = {}): Promise<Result> {
     warnIfIgnored("put", given);
-    const { ttlMs, ...options } = given ?? {};
-    return this.#write({ op: "put", key, value: value as Value, ...compact({ ttlMs }) }, options);
+    const { ttlMs, expiresAt, ...options } = given ?? {};
+    return this.#write({ op: "put", key, value: value as Value, ...compact({ ttlMs, expiresAt }) }, options);
   }
 
   del(key: Key, given: DelOptions = {}): Promise<Result> {
@@ -241,12 +243,14 @@ export class EngineStore extends ReadMethods implements Store {
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
-    options?: FunctionOptions,
+    given?: FunctionOptions & InitialExpiry,
   ): Promise<FunctionResult<New>> {
+    const { ttlMs, ...rest } = given ?? {};
+    const options = ttlMs === undefined ? given : rest;
     const work: TransactionFunction<New> = async (t) => {
       const { value } = await t.get<Old>(key);
       const changed = await change(value);
-      t.put<New>(key, changed);
+      putUpdated(t, key, changed, ttlMs);
       return changed as New;
     };
     return this.#answers.run((once, how) => runFunction(this.#parts, once, how, key), work, options);
@@ -291,8 +295,13 @@ export class EngineStore extends ReadMethods implements Store {
 
   async #putLater(key: Key, value: Promise<Value>, given: PutOptions = {}): Promise<Result> {
     warnIfIgnored("put", given);
-    const { ttlMs, ...options } = given ?? {};
-    const prepare = async (): Promise<Operation> => ({ op: "put", key, value: await value, ...compact({ ttlMs }) });
+    const { ttlMs, expiresAt, ...options } = given ?? {};
+    const prepare = async (): Promise<Operation> => ({
+      op: "put",
+      key,
+      value: await value,
+      ...compact({ ttlMs, expiresAt }),
+    });
     try {
       requireFields(options, PUT_FIELDS, "the options");
       return await this.#counted(this.#writeOrder.transactLater(checkKey(key), prepare, options));

@@ -2,15 +2,16 @@
 
 import { isUint8Array } from "node:util/types";
 import { compareKeys, isWithin, type RangeQuery } from "../../actors/data/key-order.js";
-import { isDeletion, isReading, writeOf } from "../../actors/data/operations.js";
+import { isDeletion, isReading, type Lifetime, lifetimeOf, writeOf } from "../../actors/data/operations.js";
 import type { ClientOperation as CoreOperation, Value as CoreValue } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { FileOperation } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
-import type { Check, Operation, Value } from "../api/operations.js";
+import type { Check, Key, Operation, Value } from "../api/operations.js";
 import type { ScanPage } from "../api/reads.js";
 import { shownEntry, shownKey } from "../encoding/user-keys.js";
 import { copyOf, decodeValue, encodeValue } from "../encoding/values.js";
+import { compact } from "../support/defined-properties.js";
 import { hasField, isFileOperation } from "../validation/file-operations.js";
 import { checkKey } from "../validation/keys.js";
 import { nextAfter } from "../validation/reads.js";
@@ -19,6 +20,14 @@ import { asArgument, checkChecks, checkOperations, checkRange, requireCount } fr
 
 /** Only files are copied. */
 type KeyOperation = Exclude<CoreOperation, { op: "copy" }>;
+
+/** The method of an attempt behind `putUpdated`. It is a symbol, because applications get the attempt itself as `t`. */
+export const PUT_UPDATED: unique symbol = Symbol("putUpdated");
+
+/** Puts the result of an update into a key that `t` has read. The key keeps its expiry, and gets `ttlMs` only if it is absent. */
+export function putUpdated(t: object, key: Key, value: unknown, ttlMs: number | undefined): void {
+  (t as { [PUT_UPDATED](key: Key, value: unknown, ttlMs: number | undefined): void })[PUT_UPDATED](key, value, ttlMs);
+}
 
 export class Draft {
   readonly #operations = new Map<string, KeyOperation>();
@@ -94,6 +103,13 @@ export class Draft {
     return stored === undefined ? undefined : decodeValue(stored);
   }
 
+  /** The lifetime of a key after these writes, or undefined if the key is then absent. `stored` is the same before them. */
+  lifetime(key: string, stored: Lifetime | undefined): Lifetime | undefined {
+    const operation = this.#operations.get(key);
+    if (!operation) return stored;
+    return isDeletion(operation) ? undefined : lifetimeOf(operation, stored);
+  }
+
   /** Adds these writes to a page of their range. It stays within its limit, so the next page may begin earlier. */
   overlay(page: ScanPage, asked: RangeQuery): ScanPage {
     const range = checkRange(page.range);
@@ -137,12 +153,14 @@ function weighed(operation: FileOperation | undefined): CoreOperation | undefine
   };
 }
 
-/** Merges two operations on one key. */
+/** Merges two operations on one key. The lifetime of an addition counts only if no earlier operation has created the key. */
 function after(before: KeyOperation, next: KeyOperation): KeyOperation {
   if (!isReading(next)) return next;
   // Only sums can be merged without the stored value. Another kind that reads does not compile here until it has a rule.
-  if (isReading(before)) return { ...next, delta: Number(resolve(next, String(before.delta))) };
-  return { op: "put", key: next.key, value: resolve(next, resolve(before, undefined)) as CoreValue };
+  if (isReading(before)) return { ...before, delta: Number(resolve(next, String(before.delta))) };
+  const value = resolve(next, resolve(before, undefined)) as CoreValue;
+  const { ttlMs, expiresAt } = before.op === "put" ? before : next;
+  return { op: "put", key: next.key, value, ...compact({ ttlMs, expiresAt }) };
 }
 
 function resolve(operation: KeyOperation, stored: CoreValue | undefined): CoreValue | undefined {

@@ -1,6 +1,7 @@
 /** Checks transactions and options for the core, and copies them. */
 
 import { compareKeys, FIRST_KEY } from "../../actors/data/key-order.js";
+import type { Lifetime } from "../../actors/data/operations.js";
 import type {
   Check as CoreCheck,
   ClientOperation as CoreOperation,
@@ -36,7 +37,7 @@ const PROTOCOLS = ["2pc", "3pc"] as const satisfies readonly ProtocolName[];
 const OPERATION_FIELDS: Record<Operation["op"], readonly string[]> = {
   put: ["op", "key", "value", "ttlMs", "expiresAt"],
   del: ["op", "key"],
-  add: ["op", "key", "delta"],
+  add: ["op", "key", "delta", "ttlMs"],
   ...FILE_OPERATION_FIELDS,
 };
 const CHECK_FIELDS: Record<Check["is"], readonly string[]> = {
@@ -158,7 +159,7 @@ function checkOperation(operation: unknown, name: string, contentOf: ContentOf):
     case "del":
       return { op, key };
     case "add":
-      return { op, key, delta: checkDelta(record.delta, `${name}.delta`) };
+      return { op, key, delta: checkDelta(record.delta, `${name}.delta`), ...checkLife(record, name) };
   }
 }
 
@@ -222,14 +223,19 @@ export function checkId(id: unknown, name = "the id"): string {
 }
 
 /** Checks the time to live of a key, 1 ms to ten years, or the instant at which it ends. */
-function checkLife(record: Readonly<Record<string, unknown>>, name: string): { ttlMs?: number; expiresAt?: number } {
+function checkLife(record: Readonly<Record<string, unknown>>, name: string): Lifetime {
   const { ttlMs, expiresAt } = record;
   if (ttlMs !== undefined && expiresAt !== undefined) {
-    throw new AyesError("invalid", `${name} has both ttlMs and expiresAt. Use only one of them`);
+    throw new AyesError("invalid", `${name}.ttlMs cannot be combined with expiresAt. Use only one of them`);
   }
   if (ttlMs !== undefined) return { ttlMs: checkMs(ttlMs, `${name}.ttlMs`, 1, LIMITS.ttlMs) };
   if (expiresAt === undefined) return {};
   return { expiresAt: checkMs(expiresAt, `${name}.expiresAt`, 1, Number.MAX_SAFE_INTEGER) };
+}
+
+/** Checks the option `ttlMs` of `update`, which must be valid even if the key exists. */
+export function checkTtl(ttlMs: unknown): Lifetime {
+  return ttlMs === undefined ? {} : { ttlMs: checkMs(ttlMs, "ttlMs", 1, LIMITS.ttlMs) };
 }
 
 /** Checks how long a call may wait, 1 to 600,000 ms, and fills in the default. */

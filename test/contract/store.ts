@@ -5,6 +5,7 @@ import { GENEROUS } from "../fixture.js";
 import { timeLimit } from "../limits.js";
 import type { Tried } from "../runtime/jobs/shops.js";
 import { cancelledCalls } from "./cancelled-calls.js";
+import { EXPIRY_RULES } from "./expiries.js";
 import { FILE_RULES } from "./files.js";
 import { storeCalls } from "./store-calls.js";
 
@@ -245,5 +246,6 @@ rule("a key with a time to live goes", async (t, [shop, other]) => {
 });
 
 export const storeContract: Tried = async (t, programs) => {
-  for (const [name, tried] of [...RULES, ...Object.entries(FILE_RULES)]) await t.test(name, (t) => tried(t, programs));
+  for (const [name, tried] of [...RULES, ...Object.entries({ ...EXPIRY_RULES, ...FILE_RULES })])
+    await t.test(name, (t) => tried(t, programs));
 };

@@ -5,6 +5,7 @@ import {
   BAD,
   Bytes,
   DOWN,
+  ExpiresAt,
   Id,
   IdempotencyKey,
   Json,
@@ -43,7 +44,7 @@ const FOUND = {
 const VALUE = {
   content: { "application/json": { schema: Json }, "application/octet-stream": { schema: z.any() } },
 };
-const PutQuery = WriteQuery.extend({ ttlMs: Ttl.optional() });
+const PutQuery = WriteQuery.extend({ ttlMs: Ttl.optional(), expiresAt: ExpiresAt.optional() });
 const Existed = z.boolean().describe("If true, the response says whether the key existed.");
 const DeleteQuery = WriteQuery.extend({ existed: Existed.optional() });
 

@@ -84,6 +84,11 @@ export const Mode = z
 export const Digest = z.string().describe("SHA-256 in hexadecimal.");
 export const Staged = z.object({ staged: z.string(), size: Size, digest: Digest }).openapi("Staged");
 
+export const ExpiresAt = z
+  .int()
+  .min(1)
+  .describe("When the key expires, in milliseconds since the Unix epoch. An alternative to ttlMs.");
+
 const OPERATION_KINDS = {
   put: z.object({
     op: z.literal("put"),
@@ -91,14 +96,17 @@ const OPERATION_KINDS = {
     value: Json.optional(),
     bytes: Bytes.optional(),
     ttlMs: Ttl.optional(),
-    expiresAt: z
-      .int()
-      .min(1)
-      .optional()
-      .describe("When the key expires, in milliseconds since the Unix epoch. An alternative to ttlMs."),
+    expiresAt: ExpiresAt.optional(),
   }),
   del: z.object({ op: z.literal("del"), key: Key }),
-  add: z.object({ op: z.literal("add"), key: Key, delta: z.int() }),
+  add: z.object({
+    op: z.literal("add"),
+    key: Key,
+    delta: z.int(),
+    ttlMs: Ttl.describe(
+      "If the addition creates the key, the key expires after this many milliseconds. An existing key keeps its expiry.",
+    ).optional(),
+  }),
   writeFile: z.object({
     op: z.literal("writeFile"),
     path: Path,

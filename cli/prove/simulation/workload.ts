@@ -267,7 +267,7 @@ function drawVisitors(random: Random, setting: Setting, spanMs: Millis): Clients
   const extensions: Pick<Joinable, "operations" | "checks">[] = [
     { operations: [put], checks: [{ key: SESSION, is: "exists" }] },
     { operations: [put], checks: [{ key: SESSION, is: "absent" }] },
-    { operations: [{ op: "add", key: SESSION, delta: 1 }], checks: [] },
+    { operations: [{ op: "add", key: SESSION, delta: 1, ...(startMs % 2 === 0 && { ttlMs }) }], checks: [] },
   ];
   const writes = names("visit.", VISITS).map((txn, index): Request => {
     const deed = index % 2 === 0 ? { operations: [put], checks: [] } : random.pick(extensions);

@@ -21,7 +21,7 @@ import { several } from "./transaction.js";
 export type KeyStep =
   | { kind: "put"; key: Key; value: ValueSource; ttlMs?: number }
   | { kind: "del"; key: Key }
-  | { kind: "add"; key: Key; delta: number }
+  | { kind: "add"; key: Key; delta: number; ttlMs?: number }
   | { kind: "check"; key: Key; is: "exists" | "absent" }
   | { kind: "check"; key: Key; is: "equals"; value: ValueSource }
   | { kind: "check"; key: Key; is: "version"; version: string };
@@ -50,7 +50,7 @@ export const WRITES = {
         "",
         ...KEY_HELP,
         "",
-        "With --ttl, the key expires after TIME unless it is written again: 500 (milliseconds), 5s, 10m, 2h or 1d.",
+        "With --ttl, the key expires after TIME unless it is put again: 500 (milliseconds), 5s, 10m, 2h or 1d.",
       ],
       examples: [
         "put a 1",
@@ -89,11 +89,18 @@ export const WRITES = {
       step: delStep,
     },
     add: {
-      usage: "add KEY NUMBER",
+      usage: "add KEY NUMBER [--ttl TIME]",
       says: "add an integer to a key's value (a missing key counts as 0)",
-      examples: ["add hits 1", "add balance -5"],
+      details: ["An existing key keeps its expiry. With --ttl, a key that the addition creates expires after TIME."],
+      examples: ["add hits 1", "add balance -5", "add tries/ann 1 --ttl 10m"],
+      options: { "--ttl": "TIME" },
       names: "key",
-      step: (input) => ({ kind: "add", key: input.key(), delta: input.integer("the number to add") }),
+      step: (input) => ({
+        kind: "add",
+        key: input.key(),
+        delta: input.integer("the number to add"),
+        ...input.optional("ttlMs", "--ttl", durationOf),
+      }),
     },
     check: {
       usage: "check KEY exists|absent|equals VALUE|version ID",

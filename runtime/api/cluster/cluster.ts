@@ -9,6 +9,7 @@ import type { Doubts } from "../in-doubt.js";
 import type { CloseOptions, JobHandler, JobWorker, WorkOptions } from "../jobs.js";
 import type {
   DelOptions,
+  InitialExpiry,
   Operation,
   OutcomeAnswer,
   PutOptions,
@@ -123,12 +124,12 @@ export interface Cluster<Joined = NoStores>
   ): Promise<FunctionResult<TransactionValue<T, Given>>>;
   /**
    * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
-   * As in `transaction()`, `change` may run several times. The `value` of the result is the new value.
+   * As in `transaction()`, `change` may run several times. The `value` of the result is the new value. The key keeps its expiry.
    */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
-    options?: FunctionOptions,
+    options?: FunctionOptions & InitialExpiry,
   ): Promise<FunctionResult<New>>;
   /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
   collection<T = Value>(name: CollectionName): Collection<T, Storable<T>>;

@@ -3,7 +3,7 @@
 import type { CollectionName, Schema } from "../collections.js";
 import type { Files } from "../files.js";
 import type { Folders } from "../folders.js";
-import type { Key, PutOptions, Storable, Value } from "../operations.js";
+import type { InitialExpiry, Key, PutOptions, Storable, Value } from "../operations.js";
 import type { NoStores } from "../participants.js";
 import type { Inferring, TransactionValue } from "../payloads.js";
 import type { Working } from "../queues.js";
@@ -62,7 +62,7 @@ export interface ThrowingCluster<Joined = NoStores>
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
-    options?: FunctionOptions,
+    options?: FunctionOptions & InitialExpiry,
   ): Promise<New>;
   /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
   collection<T = Value>(name: CollectionName): ThrowingCollection<T, Storable<T>>;

@@ -23,7 +23,7 @@ import type { Life } from "./heartbeat.js";
 import { beginnerOf, decisionOf, LATEST } from "./key-layout.js";
 import { LastingLease, revokeLease } from "./leases.js";
 import { requireFit, STEPS_MOST } from "./limits.js";
-import { expiryIn, Steps } from "./operations.js";
+import { expiryIn, Steps, type Writing } from "./operations.js";
 import { type Moments, unchangedAt } from "./reads.js";
 import { type History, type Moment, newMark, textOf } from "./restore-detection.js";
 import type { Known } from "./version-cache.js";
@@ -233,7 +233,7 @@ export class EtcdCommits {
     if (!conditions || "code" in conditions) return conditions && { why: conditions };
     const steps = await this.#steps.of({ ...named, ...voted, seen });
     if ("code" in steps) return { why: shownWhy(steps) };
-    return this.#send(named, [...conditions, ...guards], steps);
+    return this.#send(named, [...conditions, ...guards], steps, seen);
   }
 
   /** The checks as conditions, and that the keys which its operations read have not changed. Reads what is not known. */
@@ -252,7 +252,7 @@ export class EtcdCommits {
     return known.conditions([...unchanged, ...keys.map((key) => unchangedAt(key, seen.get(key)))]);
   }
 
-  async #send(named: Named, conditions: readonly Condition[], steps: Action[]): Promise<Tried> {
+  async #send(named: Named, conditions: readonly Condition[], steps: Action[], seen: Writing["seen"]): Promise<Tried> {
     const { etcd, life, known, history } = this.#parts;
     const { txn, decision = { stores: [] }, digest, until, doubt } = named;
     const key = decisionOf(txn);
@@ -293,7 +293,7 @@ export class EtcdCommits {
     if (!answer.held) return refusalIn(named, answer, isOurs);
     const { revision } = answer;
     for (const operation of named.operations) {
-      const expiresAt = expiryIn(operation, named.begunAt) ?? Number.POSITIVE_INFINITY;
+      const expiresAt = expiryIn(operation, named.begunAt, seen.get(operation.key)) ?? Number.POSITIVE_INFINITY;
       known.note(operation.key, txn, { revision, expiresAt });
     }
     history.note({ revision, mark });

@@ -41,13 +41,12 @@ export class Steps {
         const lease = await this.#marked.get();
         steps.push({ remove: entryOf(key) }, { put: DELETED + key, value: txn, lease });
       } else {
-        const expiresAt = expiryIn(operation, begunAt);
-        const lease = expiresAt === undefined ? undefined : await this.#leaseOf(key, expiresAt, leases);
-        steps.push({
-          put: entryOf(key),
-          value: valueText(txn, value, expiresAt),
-          ...(lease !== undefined && { lease }),
-        });
+        const old = seen.get(key);
+        const expiresAt = expiryIn(operation, begunAt, old);
+        const put = { put: entryOf(key), value: valueText(txn, value, expiresAt) };
+        if (expiresAt === undefined) steps.push(put);
+        else if (expiresAt === old?.expiresAt) steps.push({ ...put, keepsLease: true });
+        else steps.push({ ...put, lease: await this.#leaseOf(key, expiresAt, leases) });
       }
     }
     return steps;
@@ -72,8 +71,8 @@ export class Steps {
   }
 }
 
-/** When a key that is written expires, if it does. */
-export function expiryIn(operation: ClientOperation, begunAt: number): number | undefined {
-  const { ttlMs, expiresAt } = lifetimeOf(operation);
+/** When a key that is written expires, if it does. `old` is what the operation has read of the key. */
+export function expiryIn(operation: ClientOperation, begunAt: number, old: Stored | undefined): number | undefined {
+  const { ttlMs, expiresAt } = lifetimeOf(operation, old);
   return ttlMs === undefined ? expiresAt : begunAt + ttlMs;
 }

@@ -372,7 +372,11 @@ function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart,
     },
     committed: () => {
       if (part.operations.some(({ key }) => mayBeWatched(key))) changes.news.note();
-      for (const { ttlMs } of part.operations.map(lifetimeOf)) if (ttlMs !== undefined) maintenance.wake(ttlMs);
+      for (const operation of part.operations) {
+        const { ttlMs, expiresAt } = lifetimeOf(operation);
+        if (ttlMs !== undefined) maintenance.wake(ttlMs);
+        else if (expiresAt !== undefined) maintenance.wake(Math.max(0, expiresAt - Date.now()));
+      }
       return numbered === undefined
         ? undefined
         : textOf(member.scope ?? "", { number: numbered, mark: markOf(part.txn), beyond: [] });

@@ -25,7 +25,6 @@ export type Question = {
   keys: readonly Key[];
   ranges: readonly RangeQuery[];
   checks: readonly Check[];
-  expiries?: true;
 };
 export type Found = {
   values: (Stored | undefined)[];
@@ -37,11 +36,11 @@ export type Found = {
 type Seen = Found & { moment: Moment };
 
 /** Which part of the question a row answers. Ranges have the numbers from 0. */
-const [EXPIRY, TAKEN, IS_BEHIND, VALUE, VERSION] = [-5, -4, -3, -2, -1];
+const [TAKEN, IS_BEHIND, VALUE, VERSION] = [-4, -3, -2, -1];
 
 /** Whether this read can share its statement with others. */
-export function mayShare({ keys, ranges, checks, expiries }: Question): boolean {
-  return keys.length <= FEW && ranges.length + checks.length === 0 && !expiries;
+export function mayShare({ keys, ranges, checks }: Question): boolean {
+  return keys.length <= FEW && ranges.length + checks.length === 0;
 }
 
 export function readsFiles({ keys, ranges }: Question): boolean {
@@ -74,12 +73,12 @@ export class KeyReader {
     const ask: Ask = branch ?? ((texts) => this.#tables.ask(texts));
     const place = await this.#tables.make();
     const { dialect } = this.#tables;
-    const columns = `${dialect.asText("number")} as name, ${dialect.storedText("txn")} as version, null as value, null as bytes`;
+    const columns = `${dialect.asText("number")} as name, ${dialect.storedText("txn")} as version, null as value, null as bytes, null as expires`;
     // Every commit appends to the change feed, so a predicate lock on its end would conflict with all of them.
     const unlocked = branch && dialect.snapshots ? ` where not ${dialect.snapshots.locksReads}` : "";
     const { answer, moment } = await this.#order.locate(async (queries) => {
       const tails = queries.map((query) => `select ${TAKEN} as part, ${columns} from (${query}) c${unlocked}`);
-      const parts = [...this.#parts(question, place), ...this.#expiries(question, place), ...tails];
+      const parts = [...this.#parts(question, place), ...tails];
       const rows = await ask(dialect.onPrimary(parts.join(" union all ")));
       return { answer: rows, changes: rowsOf(rows, TAKEN).map((row) => row.slice(1)) };
     }, branch);
@@ -99,7 +98,8 @@ export class KeyReader {
     const snapshots = isSingle ? undefined : dialect.snapshots;
     const table = place + KEYS_TABLE;
     const behind =
-      snapshots && `select ${IS_BEHIND}, ${snapshots.mayWrite(table)}, null, null, null where ${snapshots.isUsed}`;
+      snapshots &&
+      `select ${IS_BEHIND}, ${snapshots.mayWrite(table)}, null, null, null, null where ${snapshots.isUsed}`;
     const rows = await ask([...locks, behind ? `${asked} union all ${behind}` : asked]);
     const [[, mayWrite] = []] = rowsOf(rows, IS_BEHIND);
     if (!snapshots || mayWrite === undefined) return foundIn(question, rows, dialect);
@@ -117,7 +117,7 @@ export class KeyReader {
     return foundIn(question, rows, dialect);
   }
 
-  /** A statement for each part of the question: the part, the key, its version, and its value as text or bytes. */
+  /** A statement for each part of the question: the part, the key, its version, its value as text or bytes, and its expiry. */
   #parts({ keys, ranges, checks }: Question, place: string, how = ""): string[] {
     const table = place + KEYS_TABLE;
     const { dialect } = this.#tables;
@@ -128,7 +128,7 @@ export class KeyReader {
       return `encoded ${(some.length > FEW && dialect.among?.(encoded)) || `in (${encoded.map(dialect.bytes).join(", ")})`}`;
     };
     const parts: string[] = [];
-    const all = `encoded, version, value, bytes from ${table} where ${lives}`;
+    const all = `encoded, version, value, bytes, expires from ${table} where ${lives}`;
     if (valued.length > 0) {
       const rows = `select ${all} and ${among(valued)} ${how}`;
       parts.push(this.#shown(VALUE, valued.length > FEW ? this.#upTo(ALL_BYTES, rows, "asc") : rows));
@@ -159,25 +159,15 @@ export class KeyReader {
     return parts;
   }
 
-  /** The expiries are a part of their own, so that ordinary reads need no column for them. */
-  #expiries({ keys, expiries }: Question, place: string): string[] {
-    if (!expiries || keys.length === 0) return [];
-    const { hex, asText, bytes } = this.#tables.dialect;
-    const where = `expires is not null and encoded in (${keys.map((key) => bytes(Buffer.from(key))).join(", ")})`;
-    return [
-      `select ${EXPIRY}, ${hex("encoded")}, null, ${asText("expires")}, null from ${place}${KEYS_TABLE} where ${where}`,
-    ];
-  }
-
   #shown(part: number, rows: string): string {
     const { dialect } = this.#tables;
     const texts = `${dialect.storedText("version")} as version, ${dialect.storedText("value")} as value`;
-    return `select ${part} as part, ${dialect.hex("encoded")} as name, ${texts}, ${dialect.hex("bytes")} as bytes from (${rows}) r`;
+    return `select ${part} as part, ${dialect.hex("encoded")} as name, ${texts}, ${dialect.hex("bytes")} as bytes, ${dialect.asText("expires")} as expires from (${rows}) r`;
   }
 
   #bare(part: number, rows: string): string {
     const { hex, storedText } = this.#tables.dialect;
-    return `select ${part} as part, ${hex("encoded")} as name, ${storedText("version")} as version, null as value, null as bytes from (${rows}) r`;
+    return `select ${part} as part, ${hex("encoded")} as name, ${storedText("version")} as version, null as value, null as bytes, null as expires from (${rows}) r`;
   }
 
   /** The first rows up to this size, and one more. */
@@ -185,7 +175,7 @@ export class KeyReader {
     const { dialect } = this.#tables;
     const size = `coalesce(${dialect.size("value")}, 0) + coalesce(${dialect.size("bytes")}, 0)`;
     const before = `sum(${size}) over (order by encoded ${order} rows between unbounded preceding and 1 preceding)`;
-    return `select * from (select encoded, version, value, bytes, ${before} as above from (${rows}) s) s where coalesce(above, 0) <= ${bytes}`;
+    return `select * from (select encoded, version, value, bytes, expires, ${before} as above from (${rows}) s) s where coalesce(above, 0) <= ${bytes}`;
   }
 
   #within({ start, end }: KeyRange): string {
@@ -216,16 +206,15 @@ function foundIn({ keys, ranges, checks }: Question, rows: readonly Row[], { idI
   const stored = new Map<Key, Stored>();
   const lists = new Map<number, Entry[]>();
   let bytes = 0;
-  for (const [part, key, version, value, hex] of rows) {
+  for (const [part, key, version, value, hex, expires] of rows) {
     const place = Number(part);
-    if (place === TAKEN || place === IS_BEHIND || place === EXPIRY) continue;
+    if (place === TAKEN || place === IS_BEHIND) continue;
     const entry = entryOf(key, idIn(version), value, hex);
+    if (expires !== null && expires !== undefined) entry.stored.expiresAt = Number(expires);
     bytes += entry.stored.value.length;
     if (place < 0) stored.set(entry.key, entry.stored);
     else if (!lists.get(place)?.push(entry)) lists.set(place, [entry]);
   }
-  for (const [, key, , at] of rowsOf(rows, EXPIRY))
-    Object.assign(stored.get(keyIn(key)) ?? {}, { expiresAt: Number(at) });
   if (bytes > ALL_BYTES)
     throw new AyesError("too-large", "the read would return more than 32 MiB", { next: "read fewer keys at a time" });
   // Ranges may overlap.

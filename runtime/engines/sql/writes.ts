@@ -204,15 +204,16 @@ function fitsStoredFunction(operation: ClientOperation): boolean {
 }
 
 function forStoredFunction(operation: ClientOperation): WrittenKey {
-  const { op, key } = operation;
-  return op === "add" ? { key, name: nameOf(key), delta: operation.delta } : writtenBy(operation, undefined);
+  if (operation.op !== "add") return writtenBy(operation, undefined);
+  const { key, delta, ttlMs } = operation;
+  return { key, name: nameOf(key), delta, ttlMs };
 }
 
 /** `seen` must have the key that the operation reads. Throws the reason for an abort. */
 function writtenBy(operation: ClientOperation, seen: Seen | undefined): WrittenKey {
   const write = writeOf(operation, "", (key) => seen?.get(key)?.value);
   if ("code" in write) throw refusal(write);
-  const { ttlMs, expiresAt } = lifetimeOf(operation);
+  const { ttlMs, expiresAt } = lifetimeOf(operation, seen?.get(operation.key));
   return { key: write.key, name: nameOf(write.key), value: write.value, ttlMs, expiresAt };
 }
 

@@ -9,7 +9,9 @@ export type Condition =
   | ({ key: string; end?: string } & ({ changed: number } | { before: number }));
 
 export type Action =
-  { put: string; value: string; lease?: string } | { remove: string; end?: string } | ({ get: string } & Range);
+  | { put: string; value: string; lease?: string; keepsLease?: true }
+  | { remove: string; end?: string }
+  | ({ get: string } & Range);
 
 /** `end`: all keys from the first to before this one. */
 export type Range = { end?: string; limit?: number; reverse?: boolean; revision?: number; keysOnly?: boolean };
@@ -54,8 +56,9 @@ export class Wording {
 
   action(action: Action): Wire {
     if ("put" in action) {
-      const { put, value, lease } = action;
-      return { request_put: { key: this.key(put), value: encoded(value), ...(lease !== undefined && { lease }) } };
+      const { put, value, lease, keepsLease } = action;
+      const leased = keepsLease ? { ignore_lease: true } : lease !== undefined && { lease };
+      return { request_put: { key: this.key(put), value: encoded(value), ...leased } };
     }
     if ("remove" in action) return { request_delete_range: this.#range(action.remove, action.end) };
     const { get, end, limit, reverse, revision, keysOnly } = action;

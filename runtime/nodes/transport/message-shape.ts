@@ -47,7 +47,7 @@ const incarnations = listOf(record<Incarnation>({ node: isText, epoch: isCount }
 const OPERATIONS: Operations = {
   put: { key: isText, value: isValue, ttlMs: optional(isNumber), expiresAt: optional(isNumber) },
   del: { key: isText },
-  add: { key: isText, delta: isNumber },
+  add: { key: isText, delta: isNumber, ttlMs: optional(isNumber), expiresAt: optional(isNumber) },
   copy: { key: isText, source: isText },
   expire: { key: isText, at: isNumber },
 };

@@ -179,7 +179,7 @@ export type Locks = {
   isAlone: boolean;
 };
 
-/** A key with its new value. Without a value the key is deleted, unless `delta` is added to its number. */
+/** A key with its new value. Without a value the key is deleted, unless `delta` is added to its number: then `ttlMs` counts only for a new key. */
 export type WrittenKey = {
   key: Key;
   /** The key as people read it. */

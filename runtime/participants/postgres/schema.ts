@@ -64,7 +64,7 @@ function bodyIn(place: string, decisions: string, sequence: string): string {
   return `
 declare
   parts text[] := string_to_array(translate(written, chr(9), chr(92)), chr(10));
-  result text; base float8; delta float8; told text[]; is_set bool; lock_number int; numbered bigint; highest bigint;
+  result text; base float8; delta float8; told text[]; is_set bool; lock_number int; numbered bigint; highest bigint; expiry bigint;
 begin
   insert into ${decisions} select decided, case when current_setting('ayes.txn', true) = decided
     and clock_timestamp() - now() < oldest and ${FLUSHED} then decision end where decided is not null;
@@ -87,7 +87,9 @@ ${deletionIn(place)}
         continue;
       end if;
 ${additionIn(place)}
-      parts[i + 4] := result;
+      ${insert} (decode(parts[i + 1], 'hex'), parts[i + 3], result, null, id, expiry) ${REPLACING};
+      told := told || format('[%s,%s]', parts[i + 2], to_json(result));
+      continue;
     end if;
     ${insert} (decode(parts[i + 1], 'hex'), parts[i + 3], parts[i + 4], null, id, null) ${REPLACING};
     told := told || format('[%s,%s]', parts[i + 2], to_json(parts[i + 4]));
@@ -129,8 +131,11 @@ function additionIn(place: string): string {
       if ${USES_SNAPSHOT} then
         perform from ${place}${KEYS_TABLE} where encoded = decode(parts[i + 1], 'hex') for update;
       end if;
-      select coalesce(value, '""') into result from ${place}${KEYS_TABLE}
+      select coalesce(value, '""'), expires into result, expiry from ${place}${KEYS_TABLE}
         where encoded = decode(parts[i + 1], 'hex') and (expires is null or expires > ${NOW});
+      if not found then
+        expiry := ${NOW} + nullif(parts[i + 5], '')::bigint;
+      end if;
       if json_typeof(result::json) <> 'number' then
         raise exception 'ayes not-a-number %: add needs a number', parts[i + 1];
       end if;

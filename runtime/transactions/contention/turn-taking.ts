@@ -214,7 +214,7 @@ export class TurnTaking {
     this.#found = undefined;
   }
 
-  /** Notes what a function has committed, for the next one. */
+  /** Notes what a function has committed, for the next one. A key that expires has to be read from a replica. */
   wrote(
     operations: readonly Operation[],
     read: (key: Key) => ReadResult | undefined,
@@ -222,7 +222,7 @@ export class TurnTaking {
   ): void {
     const own = operations.find((operation) => subjectOf(operation) === this.#held?.keys[0]);
     const before = own && "key" in own ? read(own.key) : undefined;
-    if (own?.op !== "put" || own.ttlMs !== undefined || !before) return;
+    if (own?.op !== "put" || (own.ttlMs ?? own.expiresAt) !== undefined || !before) return;
     this.#leaves = {
       ...before,
       value: own.value as Value,

@@ -83,9 +83,10 @@ export class Model {
       case "expire":
         return this.#expire(txn, operation);
       case "add": {
-        const sum = addTo(this.#get(key)?.value, operation.delta);
+        const old = this.#get(key);
+        const sum = addTo(old?.value, operation.delta);
         if (typeof sum !== "string") return [`${txn} added to ${key}, which was not a number`];
-        this.#put(key, { value: sum, version: txn });
+        this.#put(key, { value: sum, version: txn, ...compact({ expiresAt: (old ?? operation).expiresAt }) });
         return [];
       }
     }

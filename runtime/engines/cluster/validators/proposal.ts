@@ -14,10 +14,10 @@ export function proposalOf({ txn, operations, checks }: Consider, node: NodeId):
     if (operation.op === "expire") return [];
     const onFile = shownOperation(operation);
     if (onFile || operation.op === "copy" || isOwnKey(operation.key)) return onFile ? [onFile] : [];
-    if (!("value" in operation)) return [shownEntry(operation)];
-    const { op, key, value, ttlMs, expiresAt } = operation;
-    const life = ttlMs !== undefined ? { ttlMs } : expiresAt !== undefined && { expiresAt };
-    return [shownEntry({ op, key, value: decodeValue(value), ...life })];
+    if (operation.op === "del") return [shownEntry(operation)];
+    const { expiresAt, ...rest } = operation;
+    const asked = rest.ttlMs === undefined ? operation : rest;
+    return [shownEntry("value" in asked ? { ...asked, value: decodeValue(asked.value) } : asked)];
   });
   const required = checks.flatMap((check): Check[] => {
     const ofFile = shownFileCheck(check);

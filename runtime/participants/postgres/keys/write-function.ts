@@ -38,7 +38,7 @@ export async function findWriteFunction(
 function partsOf({ key, name, value, delta, ttlMs, expiresAt }: WrittenKey): string[] {
   const expires = ttlMs === undefined ? String(expiresAt ?? "") : `+${ttlMs}`;
   const about = [hexOf(key), JSON.stringify(key), name];
-  if (delta !== undefined) return ["add", ...about, String(delta), ""];
+  if (delta !== undefined) return ["add", ...about, String(delta), expires];
   if (value === undefined) return ["del", ...about, "", ""];
   if (typeof value !== "string") return ["bytes", ...about, hexOf(value), expires];
   return [expires === "" ? "plain" : "text", ...about, value, expires];

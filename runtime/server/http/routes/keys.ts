@@ -1,7 +1,8 @@
 /** Routes for single keys: read, put and delete, with the key in the path or, if it may be composite, in the query. */
 
 import { AyesError } from "../../../api/errors.js";
-import type { Key, PutOptions, Value } from "../../../api/operations.js";
+import type { Expiry, Key, PutOptions, Value } from "../../../api/operations.js";
+import { compact } from "../../../support/defined-properties.js";
 import { checkChoice } from "../../../validation/expectations.js";
 import { answerToRead, answerToResult } from "../protocol/answers.js";
 import { BODY_BYTES, parseText, readBody, readJsonBody } from "../protocol/body.js";
@@ -30,9 +31,9 @@ const read: Route["answer"] = async (request, { cluster }, subject) => {
 
 const put: Route["answer"] = async (request, { cluster }, subject) => {
   requireUnconditional(request);
-  const { key, query } = keyAndQueryOf(request, subject, [...WRITE_FIELDS, "ttlMs"]);
-  const { ttlMs, ...rest } = query;
-  const lasting = ttlMs === undefined ? {} : { ttlMs: numberOf(ttlMs) as number };
+  const { key, query } = keyAndQueryOf(request, subject, [...WRITE_FIELDS, "ttlMs", "expiresAt"]);
+  const { ttlMs, expiresAt, ...rest } = query;
+  const lasting = compact({ ttlMs: numberOf(ttlMs), expiresAt: numberOf(expiresAt) }) as Expiry;
   const options: PutOptions = { ...withIdempotencyKey(request, writeOptionsFrom(rest)), ...lasting };
   return answerToResult(await cluster.put(key, await readValue(request), options));
 };
