@@ -112,9 +112,18 @@ export class Node {
     return this.#expiries.upTo;
   }
 
-  get members(): Pick<NodeOptions, "nodes" | "replicas" | "wasAlone" | "floor" | "backsOff"> {
-    const { nodes, replicas, wasAlone, floor, backsOff } = this.#options;
-    return { nodes, replicas, backsOff, ...(wasAlone && { wasAlone }), ...(floor && { floor }) };
+  get members(): Pick<NodeOptions, "nodes" | "replicas" | "wasAlone" | "floor" | "backsOff"> & {
+    keepsExpiries?: boolean;
+  } {
+    const { nodes, replicas, wasAlone, floor, backsOff, dropsExpiries } = this.#options;
+    return {
+      nodes,
+      replicas,
+      backsOff,
+      keepsExpiries: !dropsExpiries,
+      ...(wasAlone && { wasAlone }),
+      ...(floor && { floor }),
+    };
   }
 
   get recollection(): Recollection {

@@ -75,6 +75,8 @@ export interface Env extends World {
   readonly replicas: readonly NodeId[];
   /** ONE6. Whether the cluster has had only one replica, which committed ids without their coordinator. */
   readonly wasAlone?: boolean | undefined;
+  /** Only for the replay of a recording of Ayes 0.11.0, in which an addition removes the expiry of its key. */
+  readonly dropsExpiries?: boolean | undefined;
   /** POS9. The position to which the last change of members has raised the replicas. */
   readonly floor?: Position | undefined;
   /** Whether the membership is `up-set`. Every node then holds data, and `replicas` is its up-set. */

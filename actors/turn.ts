@@ -33,7 +33,7 @@ import type { Settings } from "./waits/timeouts.js";
 
 /** A node, as its turns see it: `Env` explains the fields. */
 export type Actor = Pick<Env, "self" | "nodes" | "replicas" | "epoch" | "settings"> &
-  Partial<Pick<Env, "register" | "judge" | "wasAlone" | "floor">> & {
+  Partial<Pick<Env, "register" | "judge" | "wasAlone" | "floor" | "dropsExpiries">> & {
     /** BACK1 to BACK3. It is off for the model checker, where no time passes. */
     backsOff?: boolean | undefined;
   };
@@ -58,6 +58,7 @@ export class Turn implements Env {
   nodes: readonly NodeId[];
   replicas: readonly NodeId[];
   wasAlone: boolean | undefined;
+  readonly dropsExpiries: boolean | undefined;
   floor: Position | undefined;
   isUpSet = false;
   view: TxnId | undefined;
@@ -96,6 +97,7 @@ export class Turn implements Env {
     this.nodes = options.nodes;
     this.replicas = options.replicas;
     this.wasAlone = options.wasAlone;
+    this.dropsExpiries = options.dropsExpiries;
     this.floor = options.floor;
     this.settings = patientWith(options.settings, world.lagMs);
     this.register = options.register;

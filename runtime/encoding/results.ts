@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import type { OutcomeReport, Page, Values } from "../../actors/message.js";
 import type { NodeId, Position, Stored, TransactionStatus, TxnId } from "../../actors/transaction.js";
 import { ERRORS } from "../api/error-codes.js";
-import { AyesError, asAyesError, type Why } from "../api/errors.js";
+import { AyesError, type Why } from "../api/errors.js";
 import type { OutcomeAnswer, Result } from "../api/operations.js";
 import { passId } from "./ids.js";
 import { positionText } from "./positions.js";
@@ -118,24 +118,16 @@ export function isDown(node: NodeId): AyesError {
   return new AyesError("unavailable", `coordinator ${node} is down`, { node });
 }
 
-/**
- * Runs a transaction again under its id. Its staged contents may be gone because it has run before: then the earlier
- * outcome is the answer.
- */
-export async function orEarlier(run: () => Promise<Result>, earlier: () => Promise<OutcomeAnswer>): Promise<Result> {
-  try {
-    return await run();
-  } catch (error) {
-    if (asAyesError(error).code !== "no-content") throw error;
-    return resultOfEarlier(await earlier(), error);
-  }
-}
-
-function resultOfEarlier(answer: OutcomeAnswer, otherwise: unknown): Result {
+/** The result of a repeated transaction whose staged content is no longer available. Throws `otherwise` if the id is unused. */
+export function resultOfEarlier(
+  answer: OutcomeAnswer,
+  onCommit: () => Promise<Result>,
+  otherwise: unknown,
+): Result | Promise<Result> {
   const { txn } = answer;
   switch (answer.outcome) {
     case "committed":
-      return { outcome: "committed", txn };
+      return onCommit();
     case "aborted":
       return { outcome: "aborted", txn, why: answer.why };
     case "not-found":

@@ -2,8 +2,8 @@
  * The idempotency record: what an engine stores for a call with an `id`, so that a repeated call is answered and not run again. The
  * record is written in the transaction that it describes. Keys, values and fingerprints are stored formats.
  *
- * - A transaction function stores its return value in a hidden key, in every engine. `del` with `existed` runs as such a function, and adds
- *   the fingerprint of its key, which releases up to 0.10.0 neither write nor read.
+ * - A transaction function stores its return value in a hidden key, in every engine. `update` and `del` with `existed` run as such
+ *   functions. The record also says which of the three calls has written it, and for which key.
  * - `transact` stores a fingerprint of its request: SQL in a hidden key, and etcd in the entry of its decision. A cluster needs no
  *   such record, because its ledger keeps outcomes by transaction id (`actors/outcomes/ledger.ts`).
  * - A retry under the HTTP header `Idempotency-Key` stores the hidden key of SQL in every engine (`contention/keyed-writes.ts`).
@@ -48,21 +48,24 @@ export function inPastTense(why: Why): Why {
   return code === "unavailable" && detail ? { ...why, detail: detail.replace(" is down", " was down") } : why;
 }
 
+/** What distinguishes the calls that run as transaction functions. Each number is the fingerprint of a key, and `transaction` has 0. */
+export type FunctionCall = { deletion: number; call?: never } | { call: number; deletion?: never };
+
 /** The record of a transaction function. */
 export const functionRecord = {
   keyOf: (id: string): string => hiddenKey(["answer", id]),
 
   /** Bytes are stored as they are, and JSON is wrapped, so that `undefined` can be stored too. */
-  encode(returned: unknown, deletion?: number): Value {
-    if (returned === undefined) return {};
+  encode(returned: unknown, call: FunctionCall): Value {
+    if (returned === undefined) return { ...call };
     const value = withTags(returned, "the return value of a transaction function with an id");
-    return value instanceof Uint8Array ? value : { value, ...(deletion !== undefined && { deletion }) };
+    return value instanceof Uint8Array ? value : { value, ...call };
   },
 
-  /** Whether the record can be that of the deletion with this fingerprint. */
-  matches(stored: unknown, deletion: number): boolean {
-    const record = stored as { value?: unknown; deletion?: number };
-    return typeof record.value === "boolean" && (record.deletion ?? deletion) === deletion;
+  /** Whether the record can be that of this call. Bytes and the records of releases up to 0.11.0 have no `call`. */
+  matches(stored: unknown, { deletion, call }: FunctionCall): boolean {
+    const record = stored as Partial<FunctionCall>;
+    return record.deletion === deletion && (record.call ?? call) === call;
   },
 
   decode: (stored: unknown): unknown =>

@@ -11,6 +11,7 @@ import type { Check, Key, Range, Result, TransactOptions } from "../api/operatio
 import { type Backoff, backoffMs } from "../async/backoff.js";
 import { Deadline } from "../async/deadline.js";
 import { Bounded } from "../support/bounded-map.js";
+import { NOT_COMPARABLE } from "./released-content.js";
 
 type Transact = (options?: TransactOptions) => Promise<Result>;
 
@@ -87,6 +88,7 @@ export async function persist(
   const deadline = new Deadline(options?.deadlineMs ?? DEFAULT_DEADLINE_MS);
   let result = await send(options);
   for (let tries = 1; result.outcome !== "committed" && !options?.signal?.aborted; tries += 1) {
+    if (result.why.detail === NOT_COMPARABLE.detail) return ownCommitOr(result, options);
     const pause = retryBackoffMs(tries);
     // `nameAfter` may ask the server, which is wasted if no time is left for a retry.
     const name = pause < deadline.patienceMs() && (await nameAfter(result));
@@ -96,11 +98,21 @@ export async function persist(
       result = await send({ ...options, ...name, deadlineMs: deadline.deadlineMs });
     } catch (error) {
       // It could not be sent again, which changes nothing of what is known.
-      if (!(error instanceof AyesError)) throw error;
-      if (error.code === "closed") return result;
+      if (codeOf(error) === "closed") return result;
     }
   }
   return result;
+}
+
+/** Throws an error that is not from Ayes. */
+function codeOf(error: unknown): Why["code"] {
+  if (error instanceof AyesError) return error.code;
+  throw error;
+}
+
+/** The id has committed. If it was generated for this call, no other request can have used it. */
+function ownCommitOr(unknown: Result, options: TransactOptions | undefined): Result {
+  return options?.id === undefined ? { outcome: "committed", txn: unknown.txn } : unknown;
 }
 
 /** Why a failed read voids the attempt, which may be run again; undefined when it fails the whole function. */

@@ -5,7 +5,7 @@ import { LIMITS } from "../api/limits.js";
 import type { ReadResult } from "../api/reads.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { madeAt } from "../encoding/ids.js";
-import { functionRecord, idReused, isFromHeader, RETENTION_MS } from "../engines/idempotency.js";
+import { type FunctionCall, functionRecord, idReused, isFromHeader, RETENTION_MS } from "../engines/idempotency.js";
 import { settledResult } from "../jobs/job-draft.js";
 import { describe } from "../support/json-shape.js";
 import { warnIfIgnored } from "../validation/options.js";
@@ -24,14 +24,24 @@ export class Answers {
   readonly #running = new Map<string, Promise<unknown>>();
 
   /**
-   * Runs a function, unless one with this id has committed. Calls with one id wait for each other. `deletion` is the fingerprint of the
-   * `del` that the function carries out. With it, the call fails with `id-reused` if another request has used the id.
+   * Runs a function, unless one with this id has committed. Calls with one id wait for each other. Throws `id-reused` if another kind of call,
+   * or a call for another key, has used the id.
    */
-  run<T>(run: Run, work: Work<T>, options?: FunctionOptions, deletion?: number): Promise<FunctionResult<T>> {
-    return options === undefined ? run(work, {}) : this.#run(run, work, options, deletion);
+  run<T>(
+    run: Run,
+    work: Work<T>,
+    options?: FunctionOptions,
+    callOf: () => FunctionCall = () => ({ call: 0 }),
+  ): Promise<FunctionResult<T>> {
+    return options === undefined ? run(work, {}) : this.#run(run, work, options, callOf);
   }
 
-  async #run<T>(run: Run, work: Work<T>, options: FunctionOptions, deletion?: number): Promise<FunctionResult<T>> {
+  async #run<T>(
+    run: Run,
+    work: Work<T>,
+    options: FunctionOptions,
+    callOf: () => FunctionCall,
+  ): Promise<FunctionResult<T>> {
     warnIfIgnored("transaction, update or clear", options);
     const { id: asked, keepMs, ...rest } = Object(options) as FunctionOptions;
     if (asked === undefined && keepMs !== undefined) {
@@ -42,10 +52,11 @@ export class Answers {
     }
     if (asked === undefined || typeof work !== "function") return await run(work, rest);
     const id = checkId(asked);
+    const call = callOf();
     const earlier = this.#running.get(id);
     const ending = (async () => {
       await earlier?.catch(() => undefined);
-      return once(run, work, { ...rest, id, keepMs: checkKeep(keepMs), deletion });
+      return once(run, work, { ...rest, id, keepMs: checkKeep(keepMs), call });
     })();
     this.#running.set(id, ending);
     try {
@@ -56,29 +67,29 @@ export class Answers {
   }
 }
 
-type Named = FunctionOptions & { id: string; keepMs: number; deletion: number | undefined };
+type Named = FunctionOptions & { id: string; keepMs: number; call: FunctionCall };
 
-async function once<T>(run: Run, work: Work<T>, { id, keepMs, deletion, ...options }: Named) {
+async function once<T>(run: Run, work: Work<T>, { id, keepMs, call, ...options }: Named) {
   const key = functionRecord.keyOf(id);
   const ended = await run<Found<T>>(async (t) => {
     const earlier = await t.get(key);
     if (earlier.value !== undefined) return { earlier };
     if (!isFromHeader(options) && Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
-    const record = functionRecord.encode(await settledResult(t, work), deletion);
+    const record = functionRecord.encode(await settledResult(t, work), call);
     t.put(key, record, { ttlMs: keepMs + MARGIN_MS });
     // The first call gets what a repeated call will get.
     return { value: functionRecord.decode(record) as T };
   }, options);
-  return resultOf(id, ended, deletion);
+  return resultOf(id, ended, call);
 }
 
-function resultOf<T>(id: string, ended: FunctionResult<Found<T>>, deletion?: number): FunctionResult<T> {
+function resultOf<T>(id: string, ended: FunctionResult<Found<T>>, call: FunctionCall): FunctionResult<T> {
   if (ended.outcome !== "committed") return ended;
   const { value: found, attempts, ...rest } = ended;
   if ("value" in found) return { ...rest, value: found.value, attempts };
   if ("isExpired" in found) return { outcome: "unknown", txn: id, why: { code: "expired" }, attempts: 0 };
   const { value, version = id } = found.earlier;
-  if (deletion !== undefined && !functionRecord.matches(value, deletion)) throw idReused(id);
+  if (!functionRecord.matches(value, call)) throw idReused(id);
   return { outcome: "committed", txn: version, value: functionRecord.decode(value) as T, attempts: attempts - 1 };
 }
 

@@ -46,6 +46,7 @@ import { newId } from "../encoding/ids.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { missingCapability } from "../engines/engine.js";
+import type { FunctionCall } from "../engines/idempotency.js";
 import { releasingJobs } from "../jobs/commits/removed-databases.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
@@ -213,9 +214,9 @@ export class EngineStore extends ReadMethods implements Store {
       return t.del(shownKey(key), { existed: true });
     };
     // The checks are left out, because a retry may build them from a new read. The first result is true of this key all the same.
-    const deletion = fingerprint([{ op: "del", key }], []);
+    const call = (): FunctionCall => ({ deletion: fingerprint([{ op: "del", key }], []) });
     const how = { ...options, ...(retry === false && { maxAttempts: 1 }) };
-    const ended = await this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), work, how, deletion);
+    const ended = await this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), work, how, call);
     const { attempts: _, txn = newId(), ...result } = ended;
     if (result.outcome !== "committed") return { ...result, txn };
     const { value: existed, ...committed } = result;
@@ -253,7 +254,8 @@ export class EngineStore extends ReadMethods implements Store {
       putUpdated(t, key, changed, ttlMs);
       return changed as New;
     };
-    return this.#answers.run((once, how) => runFunction(this.#parts, once, how, key), work, options);
+    const call = (): FunctionCall => ({ call: fingerprint([{ op: "put", key: checkKey(key), value: "" }], []) });
+    return this.#answers.run((once, how) => runFunction(this.#parts, once, how, key), work, options, call);
   }
 
   queue<T, Input = T, Returned = unknown>(

@@ -91,12 +91,14 @@ export const EXPIRY_RULES: Record<string, Tried> = {
     const add = (ttlMs: number) => ({ op: "add", key, delta: 1, ttlMs }) as const;
     await shop.transact([add(1500)]);
     await shop.transact([add(HOUR_MS)]);
-    const seen: unknown[] = [];
+    const seen: { value?: unknown }[] = [];
     const inTime = timeLimit("the counter has expired");
-    while (seen.length < 3 && inTime())
-      seen.push(...((await watch.next()).value?.changes ?? []).map(({ value }) => value));
+    while (seen.length < 3 && inTime()) seen.push(...((await watch.next()).value?.changes ?? []));
     await watch.return();
-    t.strictSame(seen, [1, 2, undefined]);
+    t.strictSame(
+      seen.map(({ value }) => value),
+      [1, 2, undefined],
+    );
     await shop.transact([add(1)]);
     await sleep(20);
     await shop.transact([add(HOUR_MS)]);

@@ -1,6 +1,6 @@
 /** What every `Store` promises, wherever its keys are. */
 
-import type { AyesError, Check, Transaction } from "../../runtime/client.js";
+import type { AyesError, Check, Result, StagedContent, Transaction } from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
 import { timeLimit } from "../limits.js";
 import type { Tried } from "../runtime/jobs/shops.js";
@@ -209,6 +209,72 @@ rule("another request under a used id is refused, whichever of its checks fails"
     t.match(await request().catch((error: AyesError) => error), { why: { code: "id-reused" } }, name);
   t.match(await first(other), { outcome: "committed" }, "a repetition succeeds, although its check fails by now");
   t.equal((await shop.get("reused/new")).value, undefined);
+});
+
+rule(
+  "a request with released content is told committed only if it is the request that has committed",
+  async (t, [shop]) => {
+    const answerTo = (sending: Promise<Result>): Promise<string> =>
+      sending.then(
+        (result) =>
+          "why" in result
+            ? result.why.code === "id-reused"
+              ? "id-reused"
+              : `${result.outcome} ${result.why.code}`
+            : result.outcome,
+        (error: AyesError) => error.code,
+      );
+    for (const size of [200_000, 10]) {
+      const [id, path, key] = [`released-${size}`, `released/${size}`, `released/${size}`];
+      const write = (content: StagedContent, value = 1, to = path): Promise<string> =>
+        answerTo(
+          shop.transact(
+            [
+              { op: "writeFile", path: to, content },
+              { op: "put", key, value },
+            ],
+            { id, ...GENEROUS },
+          ),
+        );
+      const [invoice, receipt] = [
+        await shop.files.stage(Buffer.alloc(size, 1)),
+        await shop.files.stage(Buffer.alloc(size, 2)),
+      ];
+      t.equal(await write(invoice), "committed");
+      for (const content of [invoice, receipt]) await shop.files.release(content);
+      t.equal(await write(invoice), "committed", "the same request");
+      t.equal(await write(invoice, 2), "id-reused", "another value");
+      t.equal(await write(receipt), "unknown no-content", "another content");
+      t.equal(await write(invoice, 1, "released/other"), "unknown no-content", "another path");
+      await shop.files.delete(path);
+      t.equal(await write(invoice), "unknown no-content", "the same request, after its file was deleted");
+      const again = await shop.files.stage(Buffer.alloc(size, 1));
+      t.equal(await write(again), "committed", "the advice works");
+      await shop.files.release(again);
+      t.equal((await shop.get(key)).value, 1);
+      await shop.del(key);
+    }
+  },
+);
+
+rule("transaction, update and del with existed do not take each other's id for their own", async (t, [shop, other]) => {
+  const calls: Record<string, (store: typeof shop, id: string) => Promise<unknown>> = {
+    transaction: (store, id) => store.transaction(() => true, { id }),
+    "transaction without a result": (store, id) => store.transaction(() => undefined, { id }),
+    "update a": (store, id) => store.update("mixed/a", () => true, { id }),
+    "update b": (store, id) => store.update("mixed/b", () => true, { id }),
+    "del a": (store, id) => store.del("mixed/a", { id, existed: true }),
+    "del b": (store, id) => store.del("mixed/b", { id, existed: true }),
+  };
+  for (const [first, call] of Object.entries(calls)) {
+    await call(shop, `mixed ${first}`);
+    for (const [second, repeat] of Object.entries(calls)) {
+      const isSame = first === second || [first, second].every((name) => name.startsWith("transaction"));
+      const answer = await repeat(other, `mixed ${first}`).catch((error: AyesError) => error);
+      t.match(answer, isSame ? { outcome: "committed" } : { code: "id-reused" }, `${second} after ${first}`);
+    }
+  }
+  await shop.clear({ prefix: "mixed/" });
 });
 
 rule("a snapshot reports the expiries of its keys, so that a write can keep them", async (t, [shop, other]) => {

@@ -66,9 +66,9 @@ class Earlier {
   #hasExpiries = false;
 
   constructor(env: Judged) {
-    const { self, view, ruling, constraints, expiries, date } = env;
+    const { self, view, ruling, constraints, expiries, date, dropsExpiries } = env;
     this.view = {
-      ...{ self, view, ruling, constraints, expiries, date },
+      ...{ self, view, ruling, constraints, expiries, date, dropsExpiries },
       read: (key) => {
         const write = this.#latest.get(key);
         return write ? storedBy(write) : env.read(key);

@@ -49,6 +49,8 @@ export type Standpoint = {
     wasAlone?: boolean | undefined;
     floor?: number | undefined;
     backsOff?: boolean | undefined;
+    /** Whether an addition keeps the expiry of its key. Recordings of Ayes 0.11.0 lack it. */
+    keepsExpiries?: boolean | undefined;
   };
   /** The state of its core that its log does not have; only when it was running already. */
   core?: NodeSnapshot;

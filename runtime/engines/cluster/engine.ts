@@ -1,16 +1,18 @@
 /** The engine of an embedded cluster: each call goes to its part of the assembly, as long as the cluster is open. */
 
-import { AyesError } from "../../api/errors.js";
+import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Doubts } from "../../api/in-doubt.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
-import { orEarlier, refuse } from "../../encoding/results.js";
+import { refuse, resultOfEarlier } from "../../encoding/results.js";
+import type { ContentOf } from "../../validation/file-operations.js";
 import { checkId } from "../../validation/transactions.js";
 import type { ClusterAdmin, ClusterEngine } from "../engine.js";
 import { outcomeWithSends, whileSending } from "../first-sends.js";
 import { withRecords } from "../idempotency.js";
+import { compareWithCommit } from "../released-content.js";
 import { isBeingRepaired, Retries } from "../retries.js";
 import { adminOf } from "./admin.js";
 import { Assembly } from "./assembly.js";
@@ -85,8 +87,13 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   #transact(operations: readonly Operation[], options: TransactOptions | undefined): Promise<Result> {
-    const run = async () => this.#run(this.#inner.runner.check(operations, options));
-    return options?.id === undefined ? run() : orEarlier(run, () => this.#outcome(options.id as string));
+    const run = async (contentOf?: ContentOf) => this.#run(this.#inner.runner.check(operations, options, contentOf));
+    const id = options?.id;
+    if (id === undefined) return run();
+    return run().catch(async (error: unknown) => {
+      if (asAyesError(error).code !== "no-content") throw error;
+      return resultOfEarlier(await this.#outcome(id), () => compareWithCommit(this, id, operations, run), error);
+    });
   }
 
   changes(query?: ChangesQuery): Promise<ChangesPage> {

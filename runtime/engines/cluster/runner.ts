@@ -13,6 +13,7 @@ import { isUnused, newId, takeUnused } from "../../encoding/ids.js";
 import { underFreshId } from "../../encoding/results.js";
 import type { Distance } from "../../nodes/hosts/distance.js";
 import type { Spans } from "../../nodes/instrumentation/spans.js";
+import type { ContentOf } from "../../validation/file-operations.js";
 import { type CheckedTransaction, checkTransaction } from "../../validation/transactions.js";
 import type { Commits } from "./commit/commits.js";
 import type { StoreClaims } from "./commit/last-resource-decisions.js";
@@ -52,10 +53,12 @@ export class Runner {
   }
 
   /** Throws for bad input. */
-  check(operations: readonly Operation[], options: TransactOptions | undefined): CheckedTransaction {
-    return withDecision(
-      checkTransaction(operations, options, (staged) => this.#options.files.uploads.contentOf(staged)),
-    );
+  check(
+    operations: readonly Operation[],
+    options: TransactOptions | undefined,
+    contentOf: ContentOf = (staged) => this.#options.files.uploads.contentOf(staged),
+  ): CheckedTransaction {
+    return withDecision(checkTransaction(operations, options, contentOf));
   }
 
   run(transaction: Runnable): Promise<Result> {

@@ -9,6 +9,7 @@ import { Outages } from "../../diagnostics/outages.js";
 import type { LimitedTraffic } from "../../encoding/file-sources.js";
 import type { Branches } from "../../participants/branches.js";
 import { checkWithoutProtocol, type Engine, type FunctionFiles } from "../engine.js";
+import { compareWithCommit } from "../released-content.js";
 import { flawOf } from "../retries.js";
 import type { FileBackend } from "./backend.js";
 import { ChunkQueue } from "./chunk-queue.js";
@@ -101,7 +102,12 @@ export class EngineFiles {
         return content;
       });
     } catch (error) {
-      return this.#earlier(options?.id, error);
+      return this.#earlier(options?.id, error, (txn) =>
+        compareWithCommit(this.#engine, txn, operations, (contentOf) => {
+          const repeated = checkWithoutProtocol(this.#engine, operations, options, contentOf);
+          return commit({ ...repeated, files: new FileVote(repeated.operations, new Map()) });
+        }),
+      );
     }
     if (checked.operations.every(({ key }) => pathIn(key) === undefined)) return commit(checked);
     for (const { placement } of staged.values()) placement.uses += 1;
@@ -119,9 +125,9 @@ export class EngineFiles {
   }
 
   /** A repeated transaction gets its outcome even if its staged content has been released since. */
-  async #earlier(txn: string | undefined, error: unknown): Promise<Result> {
+  async #earlier(txn: string | undefined, error: unknown, onCommit: (txn: string) => Promise<Result>): Promise<Result> {
     const mayHaveRun = txn !== undefined && asAyesError(error).code === "no-content";
-    if (mayHaveRun && (await this.#engine.outcome(txn)).outcome === "committed") return { outcome: "committed", txn };
+    if (mayHaveRun && (await this.#engine.outcome(txn)).outcome === "committed") return onCommit(txn);
     throw error;
   }
 

@@ -73,7 +73,8 @@ export class FileVote {
     if ("code" in write || operation.op !== "put") return write;
     const row = JSON.parse(String(operation.value)) as StoredRow;
     const staged = row.chunks === undefined ? undefined : this.#staged.get(row.digest);
-    if (staged && !staged.isInBranch && !isComplete(staged)) return { code: "no-content", key: operation.key };
+    const isStored = row.chunks === undefined || (staged && (staged.isInBranch || isComplete(staged)));
+    if (!isStored) return { code: "no-content", key: operation.key };
     return {
       ...write,
       value: JSON.stringify({ ...row, modified: row.modified ?? Date.now(), upload: staged?.upload }),

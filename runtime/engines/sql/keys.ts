@@ -164,7 +164,7 @@ export class SqlKeys {
 
   async #transact({ id, deadlineMs, ...checked }: FileTransaction, named: { txn: string }): Promise<Result> {
     const until = performance.now() + deadlineMs;
-    const earlier = id === undefined ? undefined : await this.#earlierUnnamed(id, checked);
+    const earlier = id === undefined ? undefined : await this.#earlierUnnamed(id, checked, deadlineMs);
     if (earlier) return earlier;
     const once = id === undefined ? undefined : onceOf(id, checked);
     for (;;) {
@@ -183,7 +183,7 @@ export class SqlKeys {
   }
 
   /** A write without an `id` leaves no idempotency record. So if it ended as unknown, a repetition under its id asks for the outcome. */
-  async #earlierUnnamed(txn: string, request: Request): Promise<Result | undefined> {
+  async #earlierUnnamed(txn: string, request: Request, deadlineMs: number): Promise<Result | undefined> {
     const write = this.#unknown.get(txn);
     if (write?.fingerprint === undefined && !this.#unknown.mayHaveDropped(txn)) return undefined;
     const { outcome } = await this.outcome(txn);
@@ -191,8 +191,11 @@ export class SqlKeys {
     // After an abort, the id belongs to the first request that commits its record.
     if (write && outcome === "aborted") write.fingerprint = undefined;
     if (outcome !== "committed" || (write && write.fingerprint === undefined)) return undefined;
-    if (write && write.fingerprint !== sqlRecord.encode(request)) throw idReused(txn);
-    return { outcome, txn };
+    if (write?.fingerprint === sqlRecord.encode(request)) return { outcome, txn };
+    if (write) throw idReused(txn);
+    // This process has dropped the fingerprint, so only an idempotency record can tell which request has committed.
+    const [record] = (await this.read({ keys: [sqlRecord.keyOf(txn)], ranges: [], checks: [] }, deadlineMs)).values;
+    return record ? undefined : { outcome: "unknown", txn, why: { code: "expired" } };
   }
 
   /** Commits the keys and the jobs of a transaction function together with the rows of its branches. */

@@ -54,7 +54,7 @@ export class RecordedLife {
     this.#storage.commit({ records, writes, reach });
     const founders = membership === "up-set" ? members.replicas : undefined;
     const options = { self: node, ...members, epoch, reach, settings, validator };
-    this.core = new Node({ ...options, founders, judge: ROUTER });
+    this.core = new Node({ ...options, founders, judge: ROUTER, dropsExpiries: !members.keepsExpiries });
     if (begun.core) this.core.restore(begun.core);
     else for (const record of records) this.core.replay(record);
   }
