@@ -62,10 +62,11 @@ export const functionRecord = {
     return value instanceof Uint8Array ? value : { value, ...call };
   },
 
-  /** Whether the record can be that of this call. Bytes and the records of releases up to 0.11.0 have no `call`. */
+  /** Whether the record can be that of this call. Bytes have neither field. Releases up to 0.11.0 omit `call`, and 0.10.0 also `deletion`. */
   matches(stored: unknown, { deletion, call }: FunctionCall): boolean {
-    const record = stored as Partial<FunctionCall>;
-    return record.deletion === deletion && (record.call ?? call) === call;
+    const record = stored as { value?: unknown; deletion?: number; call?: number };
+    if ((record.deletion ?? record.call) !== undefined) return record.deletion === deletion && record.call === call;
+    return deletion === undefined || typeof record.value === "boolean";
   },
 
   decode: (stored: unknown): unknown =>

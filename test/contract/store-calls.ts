@@ -1,6 +1,7 @@
 /** What every store promises of the calls that list and delete many keys, wherever its keys are. */
 
 import type { Store } from "../../runtime/client.js";
+import { functionRecord } from "../../runtime/engines/idempotency.js";
 import type { Test } from "../tap.js";
 
 const KEYS = Array.from({ length: 150 }, (_, index) => `many/${String(index).padStart(3, "0")}`);
@@ -49,9 +50,12 @@ const PROMISES: Record<string, Subtest> = {
     await t.rejects(store.del("b", { existed: true, id: "of a function" }), { code: "id-reused" });
     t.match(await store.get("b"), { value: 1 });
     t.match(await store.del("a", { ...options, checks: [] }), { existed: true }, "a retry with other checks");
-    // Up to 0.10.0, such a deletion left the record of a function that has returned a boolean.
-    await store.transaction(() => true, { id: "of an earlier release" });
-    t.match(await store.del("a", { existed: true, id: "of an earlier release" }), { existed: true });
+    // The records of earlier releases do not name their call.
+    const id = "of an earlier release";
+    await store.put(functionRecord.keyOf(id), { value: true });
+    t.match(await store.del("a", { existed: true, id }), { existed: true });
+    t.match(await store.update("a", () => false, { id }), { value: true });
+    t.match(await store.transaction(() => false, { id }), { value: true });
   },
 
   "a function lists and deletes what it has written, too": async (t, store) => {

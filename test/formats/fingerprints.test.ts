@@ -46,6 +46,15 @@ for (const [kind, { on, digest }] of Object.entries(KINDS)) {
   });
 }
 
+t.test("the time to live of an addition is part of its fingerprint", async (t) => {
+  const add = { op: "add", key: "a", delta: 1 } as const;
+  const prints = [{}, { ttlMs: 1000 }, { ttlMs: 1000, expiresAt: 5000 }].map((life) =>
+    fingerprint([{ ...add, ...life }], []),
+  );
+  t.not(prints[0], prints[1]);
+  t.equal(prints[1], prints[2], "but the instant that follows from it is not");
+});
+
 t.test("the instant that follows from a time to live is no part of the fingerprint", async (t) => {
   const put = { op: "put", key: "a", value: "1", ttlMs: 1000 } as const;
   for (const operation of [put, { ...put, expiresAt: 5000 }]) t.equal(fingerprint([operation], []), 6154630713258895);

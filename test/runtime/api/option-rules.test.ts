@@ -60,13 +60,13 @@ t.test("so do the writes of a transaction function", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1 });
   const said = await warnings(t, async () => {
     const ended = await cluster.transaction((t) => {
-      Reflect.apply(t.add, t, ["hits", 1, { ttlMs: 1000 }]);
+      Reflect.apply(t.add, t, ["hits", 1, { expiresAt: 1000 }]);
       Reflect.apply(t.del, t, ["old", { exsted: true }]);
     }, GENEROUS);
     t.match(ended, { outcome: "committed" });
   });
   t.same(said, [
-    "t.add: unknown option ttlMs (this call has no options, and ignores it)",
+    "t.add: unknown option expiresAt (expected one of: ttlMs)",
     "t.del: unknown option exsted (did you mean existed?)",
   ]);
 });

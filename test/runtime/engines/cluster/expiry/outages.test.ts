@@ -14,7 +14,7 @@ async function storedKeys(cluster: Pick<Cluster, "status">): Promise<number | un
   return (await answeredStatus(cluster)).nodes.find(({ id }) => id === "n1")?.details?.keys;
 }
 
-t.test("a key has the expiry of its last write, and a deleted key leaves nothing", async (t) => {
+t.test("a key has the expiry of its last put, and a deleted key leaves nothing", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1, aborts: "throw" });
   const start = Date.now();
   for (const hours of [9, 20, 3]) await cluster.transact(sessions(4, start + hours * HOUR));
@@ -24,7 +24,7 @@ t.test("a key has the expiry of its last write, and a deleted key leaves nothing
   t.same(await exportOf(cluster.backup()), {
     "session/0": start + 3 * HOUR,
     "session/1": undefined,
-    "session/2": undefined,
+    "session/2": start + 3 * HOUR,
   });
   const chunks: Uint8Array[] = [];
   for await (const chunk of cluster.backup()) chunks.push(chunk);
@@ -33,8 +33,8 @@ t.test("a key has the expiry of its last write, and a deleted key leaves nothing
     .match(/session\/\d/g);
   t.same(
     names?.sort(),
-    ["session/0", "session/0", "session/1", "session/2"],
-    "only the key that expires is in the index",
+    ["session/0", "session/0", "session/1", "session/2", "session/2"],
+    "only the keys that expire are in the index",
   );
 });
 

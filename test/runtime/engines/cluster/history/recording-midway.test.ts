@@ -35,6 +35,16 @@ t.test("from any moment of its life on, in the middle of transactions", async (t
   t.ok(Array.isArray(rerun(more.lines)), "and once more");
 });
 
+t.test("an addition keeps the expiry in a replay, unless the recording is from Ayes 0.11.0", async (t) => {
+  const { lines, record } = recorded();
+  const cluster = await open({ temporary: true, record });
+  await cluster.put("tries", 1, { ttlMs: 3_600_000 });
+  await cluster.transact([{ op: "add", key: "tries", delta: 1 }]);
+  await cluster.close();
+  t.ok(Array.isArray(rerun(lines)));
+  t.match(rerun(lines.map((line) => line.replace(',"keepsExpiries":true', ""))), { what: /expiresAt/ });
+});
+
 t.test("an up-set only from the start, with a death and a return", async (t) => {
   const { lines, record } = recorded();
   const cluster = await open({ temporary: true, membership: "up-set", chaos: true, record });
