@@ -27,7 +27,7 @@ const OPTIONS = {
   "Option of `open`": ["OpenOptions"],
   "Option of `connect`": ["ConnectOptions"],
   "Option of `dashboard`": ["DashboardOptions"],
-  "Option of writes": ["TransactOptions", "PutOptions", "DelOptions"],
+  "Option of writes": ["TransactOptions", "Expiry", "DelOptions"],
   "Option of reads": ["ReadOptions"],
   "Field of a query": ["ScanQuery"],
   "Option of `transaction`": ["FunctionOptions"],

@@ -18,7 +18,7 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: BALLOT,
-        find: "const { expiresAt } = lifetimeOf(operation);",
+        find: "const { expiresAt } = lifetimeOf(operation, env.dropsExpiries ? undefined : seen);",
         put: "const expiresAt = operation.ttlMs && Math.ceil(env.now + operation.ttlMs);",
       },
     ],

@@ -157,8 +157,8 @@ export const READS: readonly Mutant[] = [
     patches: [
       {
         file: "actors/vote.js",
-        find: "writeOf(operation, txn, read)",
-        put: 'writeOf(operation, operation.op !== "put" || sight.read(operation.key) ? txn : "new", read)',
+        find: "writeOf(operation, txn,",
+        put: 'writeOf(operation, operation.op !== "put" || sight.read(operation.key) ? txn : "new",',
       },
     ],
   },

@@ -96,6 +96,7 @@ t.test("put: how long it lasts, alone and within a transaction", async (t) => {
       time,
     );
   }
+  t.same(step("add a -1 --ttl 5s"), { kind: "add", key: "a", delta: -1, ttlMs: 5000 });
   t.throws(() => parse("tx del a --ttl 5s"), { message: /unknown option --ttl/ });
   t.throws(() => parse("put a 1 --tl 5s"), { message: /Did you mean --ttl\?/ });
 });

@@ -8,6 +8,7 @@ import { deferred } from "../../../../runtime/async/deferred.js";
 import { facadeOf } from "../../../../runtime/async/handled-promises.js";
 import { openCluster } from "../../../../runtime/engines/cluster/open.js";
 import type { Engine } from "../../../../runtime/engines/engine.js";
+import { persist } from "../../../../runtime/engines/retries.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { connect, GENEROUS, serve } from "../../../fixture.js";
@@ -41,6 +42,23 @@ t.test("a commit of which nothing was heard is asked for under its id", async (t
   t.equal(ids.length, 4, "the answer was lost three times");
   t.equal(new Set(ids).size, 1, "each time it was the same transaction");
   t.equal((await cluster.get("counter")).value, 1, "it took effect once");
+});
+
+t.test("a commit under a generated id is recognized after its content was released and its file deleted", async (t) => {
+  const { engine } = losing(1);
+  const content = await cluster.files.stage(Buffer.alloc(200_000));
+  const transact: Engine["transact"] = async (operations, options) => {
+    const result = await engine.transact(operations, options);
+    await cluster.files.release(content);
+    await cluster.files.delete("brief");
+    return result;
+  };
+  const result = await persist(
+    (how) => transact([{ op: "writeFile", path: "brief", content }], how),
+    GENEROUS,
+    async ({ txn }) => ({ id: txn }),
+  );
+  t.match(result, { outcome: "committed" });
 });
 
 t.test(

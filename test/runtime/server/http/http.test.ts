@@ -17,6 +17,10 @@ t.test("keys", async (t) => {
   t.match(committed, { status: 200, body: { replica: "n2", read: "committed" } });
   t.match(await http.put("a?ttlMs=3600000", "1"), { status: 200, body: { outcome: "committed" } });
   await http.refused(t, await http.put("a?ttlMs=0", "1"), 400, /ttlMs must be an integer/);
+  const expiresAt = Date.now() + 3_600_000;
+  await http.refused(t, await http.put(`a?ttlMs=1&expiresAt=${expiresAt}`, "1"), 400, /cannot be combined/);
+  t.match(await http.put(`a?expiresAt=${expiresAt}`, "1"), { status: 200 });
+  t.same((await http.cluster.snapshot({ keys: ["a"], expiries: true })).expiries, [expiresAt]);
   t.match(await http.send("/v1/keys/a", { method: "HEAD" }), { status: 200, body: {} });
   t.match(await http.send("/v1/keys/a", { method: "DELETE" }), { status: 200, body: { outcome: "committed" } });
   await http.refused(t, await http.send("/v1/keys/a"), 404, /the key does not exist/);
