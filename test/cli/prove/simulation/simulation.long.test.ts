@@ -11,7 +11,7 @@ import { t } from "../../../tap.js";
 /** The slice of every test run. `npm run simulate` does more. */
 const SEEDS = {
   "2pc": rounds(80, 120),
-  "3pc": rounds(15, 50),
+  "3pc": 50,
   mixed: rounds(10, 20),
   "up-set": rounds(10, 20),
   partition: rounds(12, 30),

@@ -50,7 +50,7 @@ t.test("a commit under a generated id is recognized after its content was releas
   const transact: Engine["transact"] = async (operations, options) => {
     const result = await engine.transact(operations, options);
     await cluster.files.release(content);
-    await cluster.files.delete("brief");
+    await cluster.transact([{ op: "deleteFile", path: "brief" }]);
     return result;
   };
   const result = await persist(
