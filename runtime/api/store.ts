@@ -8,10 +8,11 @@ import type { CloseOptions } from "./jobs.js";
 import type {
   Check,
   DelOptions,
+  Expiry,
+  InitialExpiry,
   Key,
   Operation,
   OutcomeAnswer,
-  PutOptions,
   Storable,
   TransactOptions,
   Value,
@@ -53,7 +54,7 @@ export type StoreTransactOptions = Pick<TransactOptions, "id" | "deadlineMs" | "
   checks?: readonly Check[];
 };
 /** Options of `put()` in a `Store`. */
-export type StorePutOptions = StoreTransactOptions & Pick<PutOptions, "ttlMs">;
+export type StorePutOptions = StoreTransactOptions & Expiry;
 /** Options of `del()` in a `Store`. */
 export type StoreDelOptions = StoreTransactOptions & Pick<DelOptions, "existed">;
 /** Options of `transaction()` and `update()` in a `Store`. */
@@ -134,12 +135,12 @@ export interface Store<Joined = NoStores, Mode extends Aborts = "throw">
   ): Promise<CallResult<TransactionValue<T, Given>, Mode>>;
   /**
    * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
-   * As in `transaction()`, `change` may run several times. Resolves with the new value.
+   * As in `transaction()`, `change` may run several times. Resolves with the new value. The key keeps its expiry.
    */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
-    options?: StoreFunctionOptions,
+    options?: StoreFunctionOptions & InitialExpiry,
   ): Promise<CallResult<New, Mode>>;
   /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
   collection<T = Value>(name: CollectionName): Collection<T, Storable<T>, Mode>;

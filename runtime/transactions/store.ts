@@ -20,6 +20,7 @@ import { LIMITS } from "../api/limits.js";
 import type { Log } from "../api/log.js";
 import type {
   DelOptions,
+  InitialExpiry,
   Key,
   Operation,
   OutcomeAnswer,
@@ -46,6 +47,7 @@ import { newId } from "../encoding/ids.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { missingCapability } from "../engines/engine.js";
+import type { FunctionCall } from "../engines/idempotency.js";
 import { releasingJobs } from "../jobs/commits/removed-databases.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
@@ -69,9 +71,10 @@ import { DEFAULT_FUNCTION_MS, runFunction, type Shared } from "./retry-loop.js";
 import { send } from "./sends.js";
 import { StoreUploads } from "./uploads.js";
 import { Watcher } from "./watch.js";
+import { putUpdated } from "./write-set.js";
 
 /** `transact` checks the options too, but cannot suggest the one that only `put` or `del` has. */
-const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs"];
+const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs", "expiresAt"];
 const DEL_FIELDS = [...OPTION_FIELDS, "existed"];
 
 export type StoreOptions = {
@@ -208,8 +211,8 @@ export class EngineStore extends ReadMethods implements ReturningStore {
 
   async put<T>(key: Key, value: Storable<T>, given: PutOptions = {}): Promise<Result> {
     requireRecord("put", given);
-    const { ttlMs, ...options } = given ?? {};
-    return this.#write({ op: "put", key, value: value as Value, ...compact({ ttlMs }) }, options);
+    const { ttlMs, expiresAt, ...options } = given ?? {};
+    return this.#write({ op: "put", key, value: value as Value, ...compact({ ttlMs, expiresAt }) }, options);
   }
 
   async del(key: Key, given: DelOptions = {}): Promise<Result> {
@@ -231,9 +234,9 @@ export class EngineStore extends ReadMethods implements ReturningStore {
       return t.del(shownKey(key), { existed: true });
     };
     // The checks are left out, because a retry may build them from a new read. The first result is true of this key all the same.
-    const deletion = fingerprint([{ op: "del", key }], []);
+    const call = (): FunctionCall => ({ deletion: fingerprint([{ op: "del", key }], []) });
     const how = { ...options, ...(retry === false && { maxAttempts: 1 }) };
-    const ended = await this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), work, how, deletion);
+    const ended = await this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), work, how, call);
     const { attempts: _, txn = newId(), ...result } = ended;
     if (result.outcome !== "committed") return { ...result, txn };
     const { value: existed, ...committed } = result;
@@ -261,15 +264,18 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
-    options?: FunctionOptions,
+    given?: FunctionOptions & InitialExpiry,
   ): Promise<FunctionResult<New>> {
+    const { ttlMs, ...rest } = given ?? {};
+    const options = ttlMs === undefined ? given : rest;
     const work: TransactionFunction<New> = async (t) => {
       const { value } = await t.get<Old>(key);
       const changed = await change(value);
-      t.put<New>(key, changed);
+      putUpdated(t, key, changed, ttlMs);
       return changed as New;
     };
-    return this.#answers.run((once, how) => runFunction(this.#parts, once, how, key), work, options);
+    const call = (): FunctionCall => ({ call: fingerprint([{ op: "put", key: checkKey(key), value: "" }], []) });
+    return this.#answers.run((once, how) => runFunction(this.#parts, once, how, key), work, options, call);
   }
 
   queue<T, Input = T, Returned = unknown>(
@@ -315,8 +321,13 @@ export class EngineStore extends ReadMethods implements ReturningStore {
 
   async #putLater(key: Key, value: Promise<Value>, given: PutOptions = {}): Promise<Result> {
     requireRecord("put", given);
-    const { ttlMs, ...options } = given ?? {};
-    const prepare = async (): Promise<Operation> => ({ op: "put", key, value: await value, ...compact({ ttlMs }) });
+    const { ttlMs, expiresAt, ...options } = given ?? {};
+    const prepare = async (): Promise<Operation> => ({
+      op: "put",
+      key,
+      value: await value,
+      ...compact({ ttlMs, expiresAt }),
+    });
     try {
       requireFields(options, PUT_FIELDS, "the options");
       return await this.#counted(this.#writeOrder.transactLater(checkKey(key), prepare, options));

@@ -32,10 +32,11 @@ const FORMS: Readonly<Record<string, string>> = {
   tracing: "trace(txn) traces(query) observe(listener) record(listener)",
   job: `transaction(work, options) progress(value) retryAfter(delayMs) fail(reason) cancel(reason) step(name, work, options)
     call(name, work, options) sleep(name, ms) waitFor(name, options) child(name, queue, data, options)`,
-  t: `get(key) read(keys) scan(query) scanAll(query) keys(query) put(key, value, options) del(key, options) clear(…) add(…)
+  t: `get(key) read(keys) scan(query) scanAll(query) keys(query) put(key, value, options) del(key, options) clear(…) add(key, delta, options)
     collection(name, schema) folder(name) join(name, options) send(queue, data, options) cancel(queue, id) check(check)
     notify(queue, id, name, value) abort(reason) afterCommit(work)`,
-  "t.collection()": "key(id) get(id) put(id, value, options) update(…) del(id) clear(…) scan(query) scanAll(query)",
+  "t.collection()":
+    "key(id) get(id) put(id, value, options) update(id, change, options) del(id) clear(…) scan(query) scanAll(query)",
   "t.files": `write(path, source, options) read(path, options) stat(path) exists(path) list(query) delete(path) copy(source, target)
     rename(source, target)`,
   "t.folder()": "read(path) stat(path) exists(path) list(prefix) write(path, source) delete(path)",
@@ -43,7 +44,7 @@ const FORMS: Readonly<Record<string, string>> = {
 
 /** The calls that return no promise, and so throw their refusals. */
 const SYNCHRONOUS =
-  /\.(scanAll|listAll|watch|collection|queue|work|uploads|dashboard|key|observe|record)$|^job\.(retryAfter|fail|cancel)$|^t\.(collection\(\)\.)?(put|del|folder|send|cancel|check|notify|abort|afterCommit)$/;
+  /\.(scanAll|listAll|watch|collection|queue|work|uploads|dashboard|key|observe|record)$|^job\.(retryAfter|fail|cancel)$|^t\.(collection\(\)\.)?(put|add|del|folder|send|cancel|check|notify|abort|afterCommit)$/;
 
 /** Node's own code is at `node:`, Deno's at `ext:`, Bun's at `internal:`, `native:` or `unknown`, and V8's at `<anonymous>`. */
 const FOREIGN_FRAME = /^\s*at async |[ (](node|ext|internal|native):|\((unknown|<anonymous>)\)|node_modules/;

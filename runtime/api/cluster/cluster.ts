@@ -10,6 +10,7 @@ import type { Doubts } from "../in-doubt.js";
 import type { CloseOptions, JobHandler, JobWorker, WorkOptions } from "../jobs.js";
 import type {
   DelOptions,
+  InitialExpiry,
   Operation,
   OutcomeAnswer,
   PutOptions,
@@ -116,12 +117,12 @@ export interface Cluster<Joined = NoStores, Mode extends Aborts = "throw">
   ): Promise<CallResult<TransactionValue<T, Given>, Mode>>;
   /**
    * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
-   * As in `transaction()`, `change` may run several times. Resolves with the new value.
+   * As in `transaction()`, `change` may run several times. Resolves with the new value. The key keeps its expiry.
    */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
-    options?: FunctionOptions,
+    options?: FunctionOptions & InitialExpiry,
   ): Promise<CallResult<New, Mode>>;
   /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
   collection<T = Value>(name: CollectionName): Collection<T, Storable<T>, Mode>;
