@@ -40,6 +40,7 @@ const OF_STORE: Positions = {
 const OF_FILES: Positions = { read: 1, stat: 1, list: 1, listAll: 1, write: 2, delete: 1, copy: 2, rename: 2 };
 /** These calls have no deadline, and give a node two seconds to answer. The fixture tries each of them up to `TRIES` times. */
 const ASKING_NODES = ["locks", "log", "repair"];
+const MAKES_CALLS = ["collection", "queue", "uploads", "watch"];
 const UNANSWERED = /^\w+ did not respond\b/;
 const TRIES = 3;
 const STARTING: readonly product.NodeState[] = ["starting", "catching-up", "down"];
@@ -165,8 +166,22 @@ function returning<Opening>(opening: (...args: never[]) => unknown, position: nu
     const options = (args[position] ?? {}) as { aborts?: unknown };
     if (options.constructor === Object && options.aborts === undefined)
       args[position] = { ...options, aborts: "return" };
-    return opening(...(args as never[]));
+    return handled((opening(...(args as never[])) as Promise<object>).then(awaitableLater));
   }) as Opening;
+}
+
+/** Tests begin a call, cause a fault, and only then await the call. Its rejection must not count as unhandled meanwhile. */
+function awaitableLater(owner: object): object {
+  for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+    if (typeof value === "object" && value !== null) awaitableLater(value);
+    if (typeof value !== "function") continue;
+    wrap(owner, name, (call, args) => {
+      const answer = call(...args);
+      if (answer instanceof Promise) return handled(answer);
+      return MAKES_CALLS.includes(name) ? awaitableLater(answer as object) : answer;
+    });
+  }
+  return owner;
 }
 
 function adapted<Opening extends (...args: never[]) => Promise<object>>(

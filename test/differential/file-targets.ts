@@ -18,7 +18,7 @@ import type {
   TransactionFolder,
 } from "../../runtime/client.js";
 import { bufferedText } from "../buffered-text.js";
-import { GENEROUS } from "../fixture.js";
+import { GENEROUS, meanwhile } from "../fixture.js";
 import { answerOf } from "./answers.js";
 import { summary, type Tree, treeOf } from "./file-judge.js";
 import type { Call, SourcePlan, Step } from "./file-programs.js";
@@ -126,7 +126,7 @@ async function transaction(cluster: ReturningStore, step: Step, callsOf: (t: Tra
     answers = await makeCalls(step, sources, (call) => makeOne(make, call));
     if (step.transaction === "abort") t.abort("the program says so");
     if (step.transaction !== "retry") return;
-    if (attempts === 1) await cluster.put("rival", 1);
+    if (attempts === 1) await meanwhile(() => cluster.put("rival", 1));
     t.put("bystander", 1);
   };
   const ending = await answerOf(cluster.transaction((t) => work(t as Transaction), { signal: stalled.signal }));

@@ -24,9 +24,9 @@ const unhandled: unknown[] = [];
 process.removeAllListeners("unhandledRejection").on("unhandledRejection", (reason) => unhandled.push(reason));
 
 t.test("a dropped call fails only with an error of Ayes, whatever happens meanwhile", async (t) => {
-  const cluster = await open({ temporary: true, replicas: 2, chaos: true });
+  const cluster = await product.open({ temporary: true, replicas: 2, chaos: true, aborts: "return" });
   const serving = await serve(cluster, { port: 0, chaos: true });
-  const link = await connect(serving.url);
+  const link = await product.connect(serving.url, { aborts: "return" });
   await cluster.files.write("f", "old");
   for (const call of [...callsOf(cluster, dir), ...callsOf(link, dir)]) call();
   await sleep(100);

@@ -7,7 +7,7 @@ import { readShape } from "../../../runtime/engines/cluster/data-folder/cluster-
 import { verifyFolder } from "../../../runtime/engines/cluster/maintenance/verify.js";
 import { checkKey } from "../../../runtime/validation/keys.js";
 import { openLmdb } from "../../../storage/open-lmdb.js";
-import { connect, open, serve } from "../../fixture.js";
+import { connect, meanwhile, open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
@@ -79,7 +79,7 @@ for (const [name, side] of SIDES) {
     const result = await side.transaction(async (tx) => {
       const [first, second] = await tx.read([ann, bob]);
       t.same([first?.key, second?.key], [ann, bob]);
-      if (!disturbed) await cluster.put(bob, 11);
+      if (!disturbed) await meanwhile(() => cluster.put(bob, 11));
       disturbed = true;
       tx.put(ann, Number(first?.value) - 1);
       tx.add(bob, 1);

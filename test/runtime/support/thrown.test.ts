@@ -63,8 +63,5 @@ t.test("callbacks of the application can throw anything", async (t) => {
     t.match(await cluster.put("a", 1), { why: { code: "vetoed", detail: shows } }, `${name}, in a validator`);
   }
   t.equal(warningsWith("the log is full").length, 1, "a log function that fails is reported once");
-
-  void cluster.put(7n as never, 1);
   await cluster.close();
-  t.match(await takeWarning("was never awaited"), /^put failed/, "a call whose key is not JSON");
 });

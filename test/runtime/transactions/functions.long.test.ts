@@ -4,7 +4,7 @@ import { AsyncResource } from "node:async_hooks";
 import { until } from "../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../runtime/api/operations.js";
-import { defaultDeadlines, serve } from "../../fixture.js";
+import { defaultDeadlines, meanwhile, serve } from "../../fixture.js";
 import { withGrowingDeadline } from "../../limits.js";
 import { sample } from "../../sample.js";
 import { t } from "../../tap.js";
@@ -267,7 +267,7 @@ t.test("bounds: attempts, time, and a check of its own are not overrun", async (
     const fresh = await cluster.transaction(async (t) => {
       runs += 1;
       await t.scan({ prefix, limit: 1000 });
-      if (runs === 1) await cluster.put("stale/2", prefix);
+      if (runs === 1) await meanwhile(() => cluster.put("stale/2", prefix));
       t.put("elsewhere", runs);
     });
     t.match(fresh, { outcome: "committed", attempts: 2 }, "what was scanned is another matter");

@@ -1,7 +1,7 @@
 /** Functions that read many keys, or much at once. */
 
 import type { Transaction } from "../../../runtime/client.js";
-import { open } from "../../fixture.js";
+import { meanwhile, open } from "../../fixture.js";
 import { t } from "../../tap.js";
 
 t.test("a function reads a range in few pages, and again after a conflict, however large it is", async (t) => {
@@ -16,7 +16,7 @@ t.test("a function reads a range in few pages, and again after a conflict, howev
     let count = 0;
     for await (const _ of tx.scanAll({ prefix: "k/" })) count += 1;
     await tx.get("other");
-    if (runs === 1) await cluster.put("other", 1);
+    if (runs === 1) await meanwhile(() => cluster.put("other", 1));
     tx.put("count", count);
     return count;
   };

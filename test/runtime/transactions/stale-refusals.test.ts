@@ -1,7 +1,7 @@
 /** A function that says no, or fails, on what has changed since runs again: its reason may not be true any more. */
 
 import type { Transaction } from "../../../runtime/client.js";
-import { open } from "../../fixture.js";
+import { meanwhile, open } from "../../fixture.js";
 import { t } from "../../tap.js";
 import { PlainStore } from "../participants/memory-participant.js";
 
@@ -37,7 +37,7 @@ t.test("a refusal is handed out only if all that was read still holds", async (t
       runs.push(placed);
       if (placed) return placed;
       // The same order, sent twice: the other one was faster.
-      if (runs.length === 1) await cluster.put("placed", "tea");
+      if (runs.length === 1) await meanwhile(() => cluster.put("placed", "tea"));
       await refuse(tx);
     });
     t.match(await order, { outcome: "committed", value: "tea", attempts: 2 }, name);

@@ -1,5 +1,6 @@
 /** Transaction functions over each library: statements that nobody awaits, and the lock at a contended key. */
 
+import { AsyncResource } from "node:async_hooks";
 import { join } from "ayes";
 import { sql as drizzleSql } from "drizzle-orm";
 import { sql as kyselySql } from "kysely";
@@ -73,9 +74,10 @@ async function checkUnawaited(app: App, run: Run, rows: Rows, pause: string): Pr
 /** Loses a key once, and resolves with whether the retry has run under the lock. */
 function retriesLocked(app: App, rows: Rows): Promise<boolean> {
   let runs = 0;
+  const rival = AsyncResource.bind((value: number) => app.put("next", value));
   return app.transaction(async (t) => {
     const { value = 0 } = await t.get<number>("next");
-    if (++runs === 1) await app.put("next", value + 1);
+    if (++runs === 1) await rival(value + 1);
     t.put("next", value + 1);
     return (await rows("select from pg_locks where classid = x'61797475'::int and granted")).length > 0;
   }, PATIENT);

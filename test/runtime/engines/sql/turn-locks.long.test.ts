@@ -5,6 +5,7 @@ import { Hash } from "../../../../actors/data/hash.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { FunctionOptions } from "../../../../runtime/client.js";
+import { meanwhile } from "../../../fixture.js";
 import { type Database, type Kind, SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 import { type App, appOn, numbers } from "../../jobs/tables/scene.js";
@@ -23,7 +24,7 @@ function loseOnce(app: App, inTurn: () => unknown, options?: FunctionOptions) {
   let runs = 0;
   return app.transaction(async (t) => {
     const { value = 0 } = await t.get<number>("next");
-    await (++runs === 1 ? app.put("next", value + 1) : inTurn());
+    await (++runs === 1 ? meanwhile(() => app.put("next", value + 1)) : inTurn());
     t.put("next", value + 1);
   }, options);
 }

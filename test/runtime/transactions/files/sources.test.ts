@@ -17,7 +17,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { UPLOAD_IDLE_MS } from "../../../../runtime/api/limits.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Transaction } from "../../../../runtime/client.js";
-import { open } from "../../../fixture.js";
+import { meanwhile, open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
@@ -38,7 +38,7 @@ function retried(work: (t: Transaction, attempt: number) => Promise<unknown>): P
   return app.transaction(async (t) => {
     await t.get("rival");
     attempt += 1;
-    if (attempt === 1) await app.put("rival", 1);
+    if (attempt === 1) await meanwhile(() => app.put("rival", 1));
     await work(t, attempt);
     t.put("done", true);
   });
@@ -246,7 +246,7 @@ t.test("a retry may write a new stream of another length", async (t) => {
   await app.transaction(async (t) => {
     const original = await t.files.read("original");
     await t.files.write("copy", original);
-    if (original.size > 0) await app.files.write("original", "");
+    if (original.size > 0) await meanwhile(() => app.files.write("original", ""));
   });
   t.equal((await stored("copy")).length, 0, "a file of the cluster may have become empty");
 });

@@ -3,7 +3,7 @@
 import { AsyncResource } from "node:async_hooks";
 import { randomBytes } from "node:crypto";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
-import { connect, open, serve } from "../../../fixture.js";
+import { connect, meanwhile, open, serve } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -135,7 +135,7 @@ const STORIES: Record<string, Story> = {
     const result = await cluster.transaction(async (t) => {
       runs += 1;
       const { files: found } = await t.files.list({ prefix: "listed/" });
-      if (runs === 1) await cluster.files.write("listed/late", "x");
+      if (runs === 1) await meanwhile(() => cluster.files.write("listed/late", "x"));
       t.put("listed", found.length);
     });
     t.match(result, { outcome: "committed", attempts: 2 });
