@@ -1,6 +1,6 @@
 /** Files: types and calls. */
 
-import type { Result, TransactOptions } from "./operations.js";
+import type { Bytes, Result, TransactOptions } from "./operations.js";
 import type { OptionRules } from "./option-rules.js";
 import type { ReadOptions } from "./reads.js";
 
@@ -93,13 +93,13 @@ export type ReadFileOptions = Omit<ReadOptions, "signal"> & { range?: ByteRange 
  * `text()`. Every chunk is verified against its checksum, and reading rejects with `corrupt-data` if no replica has an
  * intact copy.
  */
-export interface FileReading extends FileStat, AsyncIterable<Uint8Array> {
+export interface FileReading extends FileStat, AsyncIterable<Bytes> {
   /** The byte range that is being read. */
   readonly range: { start: number; end: number };
   /** The replica that serves the file. */
   readonly replica: string;
   /** Reads the whole content into memory. */
-  bytes(): Promise<Uint8Array>;
+  bytes(): Promise<Bytes>;
   /** Reads the whole content as UTF-8 text. */
   text(): Promise<string>;
   /** Closes the file without reading it to the end. */

@@ -1,7 +1,7 @@
 /** Folders on a disk whose files change together with the keys of a cluster. */
 
 import type { FileSource } from "./files.js";
-import type { Result } from "./operations.js";
+import type { Bytes, Result } from "./operations.js";
 
 /** The status of an attached folder. */
 export type FolderStatus = {
@@ -54,7 +54,7 @@ export type FolderFileStat = {
  */
 export interface TransactionFolder {
   /** Reads the whole content of a file. Rejects with `not-found` if it does not exist. */
-  read(path: string): Promise<Uint8Array>;
+  read(path: string): Promise<Bytes>;
   /** Returns the metadata of a file. Rejects with `not-found` if it does not exist. */
   stat(path: string): Promise<FolderFileStat>;
   /** Returns whether a file exists. */

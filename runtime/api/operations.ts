@@ -12,10 +12,14 @@ export type { FileCheck, FileOperation, InDoubtStatus, Key, KeyPart, Rule, Valid
 
 /** A JSON value. Properties that are `undefined` are left out when the value is stored. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json | undefined };
-/** The value of a key: JSON, nested at most 256 levels deep, or bytes. The limit is 1 MiB. */
+/** Bytes that were read: a `Buffer` with memory of its own. Without Node's type definitions, the type is `Uint8Array`. */
+export type Bytes = typeof globalThis extends { Buffer: { isBuffer(given: unknown): given is infer NodeBuffer } }
+  ? NodeBuffer
+  : Uint8Array;
+/** The value of a key: JSON, nested at most 256 levels deep, or bytes, which are read back as a `Buffer`. The limit is 1 MiB. */
 export type Value = Json | Uint8Array;
 /**
- * A value that can be written: JSON that may also contain bytes. Nested bytes are read back as a `Uint8Array`, which
+ * A value that can be written: JSON that may also contain bytes. Nested bytes are read back as a `Buffer`, which
  * `JSON.stringify` writes as base64.
  */
 export type WritableValue = Value | readonly WritableValue[] | { readonly [name: string]: WritableValue | undefined };

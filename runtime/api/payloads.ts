@@ -1,6 +1,6 @@
 /** The types of payloads: the data and results of jobs, the values of steps and events, and the results of idempotent transactions. */
 
-import type { Json, Storable, Value } from "./operations.js";
+import type { Bytes, Json, Storable, Value } from "./operations.js";
 
 type Callable = (...given: never[]) => unknown;
 type Unstorable = symbol | Callable | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | Promise<unknown> | RegExp;
@@ -38,7 +38,7 @@ type Converted<T> = unknown extends T
     ? T
     : T extends Uint8Array
       ? T extends { toJSON(): unknown }
-        ? Uint8Array
+        ? Bytes
         : T
       : T extends { toJSON(): infer Serialized }
         ? Converted<Serialized>

@@ -46,15 +46,27 @@ export function encodeValue(value: unknown, name = "the value"): CoreValue {
 
 /** Decodes a value for its caller. It shares no memory with the core. */
 export function decodeValue(value: CoreValue): Value {
-  if (typeof value !== "string") return new Uint8Array(value);
-  return JSON.parse(value, value.includes(SIGN) ? unsigned : undefined) as Json;
+  if (typeof value !== "string") return ownBuffer(value);
+  return JSON.parse(value, holdsBytes(value) ? unsigned : undefined) as Json;
+}
+
+/** Whether the decoded value may be bytes or contain some. */
+export function holdsBytes(value: CoreValue): boolean {
+  return typeof value !== "string" || value.includes(SIGN);
+}
+
+/** Returns a copy that shares its memory with nothing else. `Buffer.from` would put a small copy into Node's pool. */
+export function ownBuffer(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
 }
 
 /** Returns a deep copy of decoded values, or of plain data that contains them. The application may change what it is handed. */
 export function copyOf<T>(data: T): T {
   if (typeof data !== "object" || data === null) return data;
   if (Array.isArray(data)) return data.map(copyOf) as T;
-  if (isUint8Array(data)) return ("toJSON" in data ? withJson(new Uint8Array(data)) : new Uint8Array(data)) as T;
+  if (isUint8Array(data)) return (Object.hasOwn(data, "toJSON") ? withJson(ownBuffer(data)) : ownBuffer(data)) as T;
   // The spread defines a field named "__proto__" as an own property, so assigning to it does not change the prototype.
   const copy = { ...data } as Record<string, unknown>;
   for (const name of Object.keys(copy)) if (typeof copy[name] === "object") copy[name] = copyOf(copy[name]);
@@ -70,7 +82,7 @@ function signed(this: unknown, name: string, value: unknown): unknown {
 function unsigned(_name: string, value: unknown): unknown {
   const text = typeof value === "object" && value !== null && BYTES in value ? value[BYTES] : undefined;
   if (typeof text !== "string" || Object.keys(value as object).length > 1) return value;
-  const bytes = new Uint8Array(Buffer.from(text, "base64"));
+  const bytes = ownBuffer(Buffer.from(text, "base64"));
   // Anything else under this name is data of the program.
   if (signOf(bytes)[BYTES] !== text) return value;
   return withJson(bytes);

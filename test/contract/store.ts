@@ -31,11 +31,42 @@ rule("a watch from the position of a read begins after the last write that the r
 rule("waits that are ended", (t, [shop]) => cancelledCalls(t, shop));
 rule("calls on many keys", (t, [, other]) => storeCalls(t, other, AT_ONCE));
 
+rule("bytes come back as a Buffer with memory of its own", async (t, [shop, other]) => {
+  const bytes = new Uint8Array([0, 255, 10]);
+  const found: unknown[] = [];
+  const take = ([plain, nested]: readonly { value: unknown }[]): void =>
+    void found.push(plain?.value, Object(nested?.value).bytes);
+  const keys = ["own/a", "own/b"];
+  const watches = [other.watch({ prefix: "own/" }), other.watch({ prefix: "own/" })];
+  await Promise.all(watches.map(({ started }) => started));
+  await shop.transaction(async (tx) => {
+    tx.put("own/a", bytes);
+    tx.put("own/b", { bytes });
+    take(await Promise.all(keys.map((key) => tx.get(key))));
+  });
+  for (const watch of watches) {
+    take((await watch.next()).value.changes);
+    await watch.return();
+  }
+  take((await other.scan({ prefix: "own/" })).entries);
+  await other.transaction(async (tx) => {
+    for (const _ of keys) take(await Promise.all(keys.map((key) => tx.get(key))));
+  });
+  await shop.files.write("own", bytes);
+  found.push(await (await other.files.read("own")).bytes());
+  for await (const piece of await other.files.read("own")) found.push(piece);
+  for (const one of found) t.strictSame(one, Buffer.from(bytes));
+  const memories = (found as Buffer[]).map(({ buffer }) => buffer);
+  t.strictSame(new Set(memories.map(({ byteLength }) => byteLength)), new Set([bytes.length]));
+  t.equal(new Set(memories).size, found.length);
+  await shop.files.delete("own");
+});
+
 rule("values, versions and checks", async (t, [shop, other]) => {
   const { txn, outcome } = await shop.put(["a", 1], { b: [1, null] });
   t.equal(outcome, "committed");
   t.match(await other.get(["a", 1]), { key: ["a", 1], value: { b: [1, null] }, version: txn });
-  const bytes = new Uint8Array([0, 255, 10]);
+  const bytes = Buffer.from([0, 255, 10]);
   await shop.put("bytes", bytes);
   t.same((await other.get("bytes")).value, bytes);
   const mixed = { image: bytes, sizes: [{ small: bytes.subarray(1) }] };

@@ -183,7 +183,7 @@ function changesIn({ changes }: Change, prefix: string): WatchEvent["changes"] {
   const asked = all.filter(([key]) => key.startsWith(prefix) && (isHiddenKey(prefix) || !isHiddenKey(key)));
   return Object.freeze(
     asked.map(([key, value, isBytes]) => {
-      const stored = value === undefined || !isBytes ? value : new Uint8Array(Buffer.from(value, "base64"));
+      const stored = value === undefined || !isBytes ? value : Buffer.from(value, "base64");
       return Object.freeze({ key: shownKey(key), value: stored === undefined ? undefined : decodeValue(stored) });
     }),
   );

@@ -5,6 +5,7 @@ import type { FileSource } from "../../api/files.js";
 import type { FolderFileStat, TransactionFolder } from "../../api/folders.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import { Source } from "../../encoding/source.js";
+import { ownBuffer } from "../../encoding/values.js";
 import { checkPathPrefix, noFile } from "../../validation/file-paths.js";
 import type { AttachedFolder } from "./attached-folder.js";
 import type { Revision } from "./commit-order.js";
@@ -48,10 +49,10 @@ export class FolderDraft implements TransactionFolder {
     return this.places.get(path) ?? path;
   }
 
-  async read(path: string): Promise<Uint8Array> {
+  async read(path: string): Promise<Buffer> {
     const pieces: Uint8Array[] = [];
     await this.#require(path, (bytes) => pieces.push(bytes));
-    return Buffer.concat(pieces);
+    return ownBuffer(Buffer.concat(pieces));
   }
 
   async stat(path: string): Promise<FolderFileStat> {

@@ -5,6 +5,7 @@ import type { ByteRange, FileReading, FileTraffic, OpenFile } from "../../api/fi
 import { facadeOf, handled } from "../../async/handled-promises.js";
 import { CHUNK_BYTES } from "../../encoding/file-contents.js";
 import { isInterruption } from "../../encoding/file-sources.js";
+import { ownBuffer } from "../../encoding/values.js";
 import { describe } from "../../support/json-shape.js";
 import { requireFields, requireObject } from "../../validation/transactions.js";
 
@@ -92,8 +93,8 @@ class OpenReading implements FileReading {
     this.#id = id;
   }
 
-  [Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    const pieces = this.#pieces();
+  [Symbol.asyncIterator](): AsyncGenerator<Buffer> {
+    const pieces = this.#pieces(ownBuffer);
     // A generator that is ended before its first step does not run its `finally` block.
     const closeUnread = (): Promise<void> | undefined => (this.#begun ? undefined : this.close());
     return facadeOf(pieces, {
@@ -102,12 +103,12 @@ class OpenReading implements FileReading {
     });
   }
 
-  bytes(): Promise<Uint8Array> {
+  bytes(): Promise<Buffer> {
     return handled(this.#bytes());
   }
 
   text(): Promise<string> {
-    return handled(this.#bytes().then((bytes) => Buffer.from(bytes).toString("utf8")));
+    return handled(this.#bytes().then((bytes) => bytes.toString("utf8")));
   }
 
   close(): Promise<void> {
@@ -117,7 +118,7 @@ class OpenReading implements FileReading {
     return handled(this.#traffic.closeFile(this.#id));
   }
 
-  async *#pieces(): AsyncGenerator<Uint8Array> {
+  async *#pieces<Taken>(take: (bytes: Uint8Array) => Taken): AsyncGenerator<Taken> {
     if (this.#begun)
       throw new AyesError(
         "invalid",
@@ -145,7 +146,7 @@ class OpenReading implements FileReading {
           return downloadFailed(this.path, error);
         });
         if (!bytes?.length) break;
-        yield bytes.subarray(0, end - position);
+        yield take(bytes.subarray(0, end - position));
         position += bytes.length;
       }
     } finally {
@@ -163,11 +164,11 @@ class OpenReading implements FileReading {
     return piece;
   }
 
-  async #bytes(): Promise<Uint8Array> {
+  async #bytes(): Promise<Buffer> {
     const { start, end } = this.range;
-    const all = new Uint8Array(end - start);
+    const all = Buffer.alloc(end - start);
     let filled = 0;
-    for await (const piece of this.#pieces()) {
+    for await (const piece of this.#pieces((bytes) => bytes)) {
       all.set(piece, filled);
       filled += piece.length;
     }

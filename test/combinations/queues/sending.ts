@@ -20,7 +20,7 @@ const SENDINGS: readonly Sending[] = [
   [TEA, { id: URGENT, priority: 5 }],
   ["duplicate", { id: URGENT }],
   ["it's \\ $1 ? 🫖", { id: REMINDER, replace: true, priority: 2 }],
-  [new Uint8Array([0, 39, 255]), { group: "table 🪑", priority: -1 }],
+  [Buffer.from([0, 39, 255]), { group: "table 🪑", priority: -1 }],
   ["after the bytes", { group: "table 🪑", priority: 1 }],
 ];
 const IN_ORDER = SENDINGS.map(([data]) => data).filter((data) => data !== "duplicate");

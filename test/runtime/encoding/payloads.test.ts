@@ -18,7 +18,7 @@ class Order {
 
 t.test("values that come back as themselves", async (t) => {
   const lookalikes = [{ "ayes:date": "soon" }, { "ayes:bigint": "07" }, { "ayes:bigint": "7", more: 1 }];
-  for (const value of [new Date(-1), -(2n ** 80n), [undefined, 0n, new Uint8Array([1])], lookalikes])
+  for (const value of [new Date(-1), -(2n ** 80n), [undefined, 0n, Buffer.from([1])], lookalikes])
     t.strictSame(stored(value), value);
   t.same(Object.keys(stored({ ...JSON.parse('{"__proto__":{"a":1}}'), at: new Date() })), ["__proto__", "at"]);
   t.throws(() => encodeValue(new Date()), { code: "invalid" }, "the values of keys stay JSON");

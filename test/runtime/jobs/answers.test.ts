@@ -36,7 +36,7 @@ everywhere(t, "a repeated call gets the first answer", async (t, [shop, other]) 
     "only commits are kept",
   );
   t.match(await other.transaction(() => 5, { id: "c" }), { outcome: "committed", value: undefined, attempts: 0 });
-  const bytes = new Uint8Array([0, 255]);
+  const bytes = Buffer.from([0, 255]);
   await shop.transaction(() => bytes, { id: "bytes" });
   t.same(await other.transaction(() => 5, { id: "bytes" }), {
     outcome: "committed",

@@ -97,7 +97,7 @@ const CASES: Record<string, (t: Test, scene: Scene) => Promise<void>> = {
 
   async "onFailure gets one notice for each dead letter"(t, { queue, alerts }) {
     const data = {
-      bytes: new Uint8Array([1]),
+      bytes: Buffer.from([1]),
       cancelled: 1,
       large: "x".repeat(2 ** 20 - 2),
       replaced: 1,

@@ -101,7 +101,7 @@ const unchangedJobData: Tried = async (t, [shop]) => {
     },
     { backoffMs: 0 },
   );
-  await shop.send("payouts", { amounts: [12], bytes: new Uint8Array([7]) });
+  await shop.send("payouts", { amounts: [12], bytes: Buffer.from([7]) });
   await until("the job is retried", () => seen.length === 2);
   await worker.close();
   t.same(seen, ["12 7", "12 7"]);

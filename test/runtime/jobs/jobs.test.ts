@@ -30,7 +30,7 @@ everywhere(t, "jobs are worked once they are committed", async (t, [shop, other]
     return t.abort("no");
   });
   t.equal(aborted.outcome, "aborted");
-  const bytes = new Uint8Array([1, 2]);
+  const bytes = Buffer.from([1, 2]);
   await shop.transaction((t) => {
     t.put("order", 7);
     t.send("mails", { order: 7 });

@@ -42,11 +42,11 @@ export const QUEUE_CASES: Record<string, Case> = {
   async "a result reaches another process"(t, { queue, remote }) {
     const circular: Record<string, unknown> = {};
     circular.self = circular;
-    const results = { plain: { sum: 3 }, bytes: new Uint8Array([1]), null: null, none: undefined, circular };
+    const results = { plain: { sum: 3 }, bytes: Buffer.from([1]), null: null, none: undefined, circular };
     for (const id of Object.keys(results)) await queue.send(null, { id });
     const waiting = Promise.all(Object.keys(results).map((id) => queue.result(id)));
     await using _ = remote.work(({ id }) => results[id as keyof typeof results]);
-    t.strictSame(await waiting, [{ sum: 3 }, new Uint8Array([1]), null, undefined, undefined]);
+    t.strictSame(await waiting, [{ sum: 3 }, Buffer.from([1]), null, undefined, undefined]);
     t.match(await queue.get("plain"), {
       state: "done",
       attempt: 1,

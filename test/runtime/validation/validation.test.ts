@@ -151,7 +151,7 @@ t.test("what enters is a copy", async (t) => {
     "bytes inside of JSON",
   );
   const read = decodeValue(encodeValue(mixed));
-  t.strictSame(read, { a: [new Uint8Array([0, 255]), new Uint8Array([105])], empty: new Uint8Array() });
+  t.strictSame(read, { a: [Buffer.from([0, 255]), Buffer.from([105])], empty: Buffer.alloc(0) });
   t.equal(encodeValue(JSON.parse(JSON.stringify(read))), encodeValue(mixed), "as a client without bytes writes it");
   const others = [{ "ayes:bytes": "?" }, { "ayes:bytes": "AP8=", more: 1 }, { "ayes:bytes": 1 }, { $bytes: "AP8=" }];
   for (const other of others) t.strictSame(decodeValue(encodeValue(other)), other);

@@ -5,7 +5,7 @@ import type { Value } from "../../../api/operations.js";
 import type { ChangesPage, ChangesQuery, WatchEvent } from "../../../api/watches.js";
 import { BEGIN, positionIn, positionText } from "../../../encoding/positions.js";
 import { shownKey } from "../../../encoding/user-keys.js";
-import { decodeValue } from "../../../encoding/values.js";
+import { decodeValue, holdsBytes } from "../../../encoding/values.js";
 import { checkChanges } from "../../../validation/watches.js";
 import type { Reads } from "../routing/reads.js";
 import type { Members } from "../routing/router.js";
@@ -54,7 +54,9 @@ export class Feed {
     const { changes, upTo } = stretch;
     const events = Object.freeze(changes.map((change) => this.#eventOf(change)));
     const page = Object.freeze({ events, position: positionText(this.#cluster, upTo) });
-    if (!changes.some(holdsBytes)) this.#pages.set(stretch, page);
+    // Bytes cannot be frozen, so each consumer gets its own.
+    const hasBytes = changes.some(({ writes }) => writes.some(({ value }) => value !== undefined && holdsBytes(value)));
+    if (!hasBytes) this.#pages.set(stretch, page);
     return page;
   }
 
@@ -64,11 +66,6 @@ export class Feed {
     });
     return Object.freeze({ position: positionText(this.#cluster, position), txn, changes: Object.freeze(changes) });
   }
-}
-
-/** Bytes cannot be frozen, so each consumer gets its own. */
-function holdsBytes({ writes }: Change): boolean {
-  return writes.some(({ value }) => value instanceof Uint8Array);
 }
 
 /** Freezes a value with all that is in it. */

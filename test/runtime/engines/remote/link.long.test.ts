@@ -27,13 +27,13 @@ t.test("the whole interface", async (t) => {
   const missing = await link.get("missing", { read: "committed", replica: "n2" });
   t.match(missing, { key: "missing", value: undefined, version: undefined, replica: "n2", read: "committed" });
   const operations = [
-    { op: "put", key: "bytes", value: new Uint8Array([0, 255]) },
+    { op: "put", key: "bytes", value: Buffer.from([0, 255]) },
     { op: "add", key: "count", delta: 3 },
   ] as const;
   const checks = [{ key: "a", is: "equals", value }] as const;
   t.match(await link.transact(operations, { id: "by name", checks, ...GENEROUS }), { txn: "by name" });
-  t.strictSame((await link.get("bytes")).value, new Uint8Array([0, 255]));
-  t.match(await link.transact([], { checks: [{ key: "bytes", is: "equals", value: new Uint8Array([0, 255]) }] }), {
+  t.strictSame((await link.get("bytes")).value, Buffer.from([0, 255]));
+  t.match(await link.transact([], { checks: [{ key: "bytes", is: "equals", value: Buffer.from([0, 255]) }] }), {
     outcome: "committed",
   });
   t.strictSame(await link.outcome("by name"), { outcome: "committed", txn: "by name" });

@@ -18,7 +18,7 @@ function checkout(keys: string[], pause?: () => Promise<void>) {
     const charge = async ({ key }: { key: string }) => {
       if (job.id === "running") keys.push(key);
       await pause?.();
-      return new Uint8Array([7]);
+      return Buffer.from([7]);
     };
     const receipt = await job.call("charge", charge, { undo: { queue: "undo" } });
     if (job.id === "blocked") job.fail("not approved");
@@ -62,7 +62,7 @@ t.test("sagas continue", { skip: SKIP.PostgreSQL }, async (t) => {
     const results = await Promise.all(["waits", "notified", "running"].map((id) => queue.result(id)));
     t.same(
       results,
-      ["after", "before", "after"].map((review) => [new Uint8Array([7]), review]),
+      ["after", "before", "after"].map((review) => [Buffer.from([7]), review]),
     );
     const { compensation, steps } = (await queue.get("blocked")) ?? {};
     t.equal(compensation, "blocked");

@@ -14,7 +14,7 @@ export const STEP_CASES: Cases = {
       none: undefined,
       null: null,
       json: { a: [1] },
-      bytes: new Uint8Array([7]),
+      bytes: Buffer.from([7]),
       large: "x".repeat(5000),
     };
     const [ran, seen, keys]: [string[], unknown[], string[]] = [[], [], []];

@@ -10,7 +10,7 @@ function twoSteps(s: Scene, end: (job: Job) => unknown) {
   return async (job: Job) => {
     await job.step("reserve", () => "reserved", s.undo({ item: 1 }));
     await job.step("plain", () => 1);
-    await job.call("charge", () => "x".repeat(3000), s.undo(new Uint8Array([2])));
+    await job.call("charge", () => "x".repeat(3000), s.undo(Buffer.from([2])));
     await end(job);
   };
 }
@@ -34,7 +34,7 @@ export const UNDO_CASES: Cases = {
     t.match(await s.undos.get(id), { state: "failed", undoing: { step: "charge", queue: s.name, id: "a" } });
     await s.undos.retry(id);
     t.match(await s.undone(), [
-      { step: "charge", key: steps[2]?.key, result: "x".repeat(3000), data: new Uint8Array([2]) },
+      { step: "charge", key: steps[2]?.key, result: "x".repeat(3000), data: Buffer.from([2]) },
       { step: "reserve", result: "reserved", data: { item: 1 } },
     ]);
     const job = await s.get();

@@ -57,7 +57,7 @@ export const WAIT_CASES: Cases = {
   },
 
   async "an event is kept if it is early, and wakes the job if it is late"(t, s) {
-    await s.remote.notify("a", "unsent", new Uint8Array([1]));
+    await s.remote.notify("a", "unsent", Buffer.from([1]));
     await s.app.transaction((t) => {
       t.send(s.queue, null, { id: "a" });
       t.notify(s.queue, "a", "with the job");
@@ -77,7 +77,7 @@ export const WAIT_CASES: Cases = {
     t.equal(outcome, "aborted");
     await s.remote.notify("a", "late", false);
     await s.other.transaction((t) => t.notify(s.name, "a", "in a transaction", { ok: 1 }));
-    t.strictSame(await s.remote.result("a"), [new Uint8Array([1]), null, 1, false, { ok: 1 }]);
+    t.strictSame(await s.remote.result("a"), [Buffer.from([1]), null, 1, false, { ok: 1 }]);
     t.equal(await s.queue.notify("a", "late"), false);
   },
 

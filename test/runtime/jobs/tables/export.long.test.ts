@@ -42,7 +42,7 @@ async function fill(app: Store, gate: Promise<void>): Promise<string> {
   await queue.cancel("cancelled");
   await send("delayed", { delayMs: HOUR_MS, priority: -2 });
   await send("urgent", { priority: 7, maxAttempts: 3, deduplicateMs: 0 });
-  await queue.send(new Uint8Array([0, 255]), { id: "bytes" });
+  await queue.send(Buffer.from([0, 255]), { id: "bytes" });
   await queue.schedule("0 0 1 1 *", { name: "yearly" });
   await queue.pause();
   const sent = await queue.send("plain");

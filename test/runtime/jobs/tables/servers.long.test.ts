@@ -65,11 +65,11 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
         { priority: -(2 ** 31) },
       ];
       for (const [index, options] of sends.entries()) await queue.send(`${end} ${index}`, { ...options, transaction });
-      await queue.send(new Uint8Array([1]), { priority: 1, transaction });
+      await queue.send(Buffer.from([1]), { priority: 1, transaction });
       t.strictSame(await drained(queue), []);
       await transaction.query(end);
     }
-    t.strictSame(await drained(queue), [new Uint8Array([1]), ...[0, 1, 4, 5, 6].map((index) => `commit ${index}`)]);
+    t.strictSame(await drained(queue), [Buffer.from([1]), ...[0, 1, 4, 5, 6].map((index) => `commit ${index}`)]);
   },
 
   async "transactions that replace different jobs commit, or get the library's error for a deadlock"(t, server, kind) {

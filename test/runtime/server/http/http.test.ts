@@ -98,7 +98,7 @@ t.test("bytes", async (t) => {
     status: 200,
     body: { bytes: bytes.toString("base64"), value: undefined },
   });
-  t.strictSame((await http.cluster.get("bytes")).value, new Uint8Array(bytes));
+  t.strictSame((await http.cluster.get("bytes")).value, Buffer.from(bytes));
   const operations = [{ op: "put", key: "more bytes", bytes: "AP+A" }];
   const checks = [{ key: "bytes", is: "equals", bytes: bytes.toString("base64") }];
   t.match(await http.post("/v1/transactions", { operations, checks }), { status: 200 });

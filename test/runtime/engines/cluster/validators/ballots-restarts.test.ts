@@ -23,7 +23,7 @@ for (const hosts of sample(["threads", "processes"] as const, { first: 1 })) {
       t.match(await waits, { outcome: "aborted" });
     }
     t.same(await cluster.validator("n2"), PERSON, "after a crash of the node");
-    const bytes = new Uint8Array([1, 2]);
+    const bytes = Buffer.from([1, 2]);
     const kept = cluster.transact([{ op: "put", key: ["p", 1], value: bytes }], { id: "kept", ...LONG });
     const [ballot] = await waiting(cluster, 1);
     t.same(ballot?.operations, [{ op: "put", key: ["p", 1], value: bytes }]);

@@ -19,7 +19,7 @@ for (const hosts of sample(["threads", "processes"] as const)) {
       return operation.value === "false" ? false : operation.value === "text" ? "no text" : true;
     };
     t.same(await cluster.validate("n1", judge), { rule: "outside" });
-    const bytes = new Uint8Array([1, 2]);
+    const bytes = Buffer.from([1, 2]);
     const checks = [{ key: "b", is: "absent" }] as const;
     t.match(await cluster.put("k1", bytes, { id: "first", checks }), COMMITTED);
     t.same(seen, [{ txn: "first", node: "n1", operations: [{ op: "put", key: "k1", value: bytes }], checks }]);
