@@ -9,7 +9,7 @@ import { harmless, paint, type View } from "../terminal/view.js";
 import type { Answer } from "./client.js";
 import { failureFacts } from "./failure.js";
 import { textIn } from "./families/files.js";
-import { jsonLine } from "./json.js";
+import { jsonLine, valueLine } from "./json.js";
 import { jsonLines, type Reply } from "./reply.js";
 import type { Summary } from "./tally.js";
 
@@ -48,7 +48,7 @@ function fieldsOf(reply: Reply): Fields {
     case "read": {
       const { key, value, version } = reply.read;
       if (value === undefined) return { outcome: "not-found", says: jsonLine(key) };
-      return { outcome: "read", txn: version, says: jsonLine(value) };
+      return { outcome: "read", txn: version, says: valueLine(value) };
     }
     case "file": {
       const { file, bytes } = reply;
@@ -79,7 +79,7 @@ function isNotFound(error: Failure): boolean {
 }
 
 function pairs(entries: readonly { key: Key; value: Value | undefined }[]): string {
-  return entries.map(({ key, value }) => `${jsonLine(key)} ${value === undefined ? "-" : jsonLine(value)}`).join(", ");
+  return entries.map(({ key, value }) => `${jsonLine(key)} ${value === undefined ? "-" : valueLine(value)}`).join(", ");
 }
 
 function detailsOf(reply: Reply): object {

@@ -1,6 +1,7 @@
 /** Values as JSON, on one line, with bytes as base64. */
 
 import type { Value } from "../../runtime/api/operations.js";
+import { escapeValue } from "../../runtime/encoding/values.js";
 import { unicodeEscape } from "../../runtime/support/text.js";
 
 /** JSON leaves these as they are: control characters, line ends, and marks that turn the direction of a text. */
@@ -9,6 +10,11 @@ const MEANT_FOR_TERMINALS = /[\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066
 /** One line of JSON, for the standard output. */
 export function jsonLine(value: unknown): string {
   return portableJson(JSON.stringify(value, bytesAsBase64).replace(MEANT_FOR_TERMINALS, unicodeEscape));
+}
+
+/** A stored value as one line of JSON, which can be typed again. */
+export function valueLine(value: unknown): string {
+  return jsonLine(escapeValue(value));
 }
 
 /** PowerShell decodes a pipe in the console's code page, so on Windows only a terminal gets characters beyond ASCII. */
@@ -22,7 +28,7 @@ export function asciiJson(json: string): string {
 }
 
 export function valueFacts(value: Value): object {
-  return value instanceof Uint8Array ? { bytes: base64(value) } : { value };
+  return value instanceof Uint8Array ? { bytes: base64(value) } : { value: escapeValue(value) };
 }
 
 // A Buffer has been through its own toJSON when a replacer sees it: look at the holder.

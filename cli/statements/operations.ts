@@ -5,13 +5,13 @@ import type { Check, Operation } from "../../runtime/api/operations.js";
 import { rangeText } from "../../runtime/api/range-text.js";
 import { isAbout } from "../../runtime/engines/retries.js";
 import type { Account, Ending } from "./families/transaction.js";
-import { jsonLine } from "./json.js";
+import { jsonLine, valueLine } from "./json.js";
 
 /** An operation as it could be typed. */
 export function operationText(operation: Operation): string {
   switch (operation.op) {
     case "put":
-      return `put ${jsonLine(operation.key)} ${jsonLine(operation.value)}`;
+      return `put ${jsonLine(operation.key)} ${valueLine(operation.value)}`;
     case "del":
       return `del ${jsonLine(operation.key)}`;
     case "add":
@@ -32,7 +32,7 @@ export function checkText(check: Check, name = typedName(check)): string {
     case "absent":
       return `${name} ${check.is}`;
     case "equals":
-      return `${name} equals ${jsonLine(check.value)}`;
+      return `${name} equals ${valueLine(check.value)}`;
     case "version":
       return `${name} version ${check.version}`;
     case "rangeUnchanged":

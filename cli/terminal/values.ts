@@ -6,6 +6,7 @@ import type { Value } from "../../runtime/api/operations.js";
 import { decode } from "../../runtime/encoding/text/decoding.js";
 import { beginsAsJson, NotJson, parseJson } from "../../runtime/encoding/text/json.js";
 import { Unreadable } from "../../runtime/encoding/text/unreadable.js";
+import { reviveValue } from "../../runtime/encoding/values.js";
 import { claimInput } from "./input.js";
 import { Problem } from "./problem.js";
 
@@ -25,7 +26,7 @@ const TOO_LARGE = { next: "store it as a file with `ayes write` or `ayes cp`" };
 
 /** Loads a value. */
 export async function load(source: ValueSource, read: FileReader): Promise<Value> {
-  return "literal" in source ? source.literal : meaning(await read(source.file), source.file);
+  return reviveValue("literal" in source ? source.literal : meaning(await read(source.file), source.file));
 }
 
 /** Loads a value from a file that must be JSON, such as a schema. */

@@ -10,11 +10,20 @@ import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import { describe, isPlain, isWellFormed, NESTING_LIMIT, pathTo, toWellFormed } from "../support/json-shape.js";
 import { tryOr } from "../support/thrown-values.js";
-import { decodeValue, encodeValue, refusal } from "./values.js";
+import { escaped, mapObjects, revived, type Tag } from "./tags.js";
+import { decodeValue, encodeValue, refusal, reviveValue } from "./values.js";
 
 const DATE = "ayes:date";
 const BIGINT = "ayes:bigint";
 const UNDEFINED = "ayes:undefined";
+/** Stands in the place of a job's result that cannot be stored. */
+export const UNSTORABLE = "ayes:unstorable";
+const TAGS: readonly Tag[] = [
+  { name: DATE, read: (text) => (new Date(text).toJSON() === text ? { value: new Date(text) } : undefined) },
+  { name: BIGINT, read: (text) => (/^(0|-?[1-9]\d*)$/.test(text) ? { value: BigInt(text) } : undefined) },
+  { name: UNDEFINED, read: (text) => (text === "" ? { value: undefined } : undefined) },
+  { name: UNSTORABLE, read: (text) => ({ value: { [UNSTORABLE]: text } }) },
+];
 
 /** `path` leads to the value that is being converted. `count` is the number of values so far, and `functions` that of the functions. */
 type Walk = { subject: string; ancestors: object[]; path: (string | number)[]; count: number; functions: number };
@@ -40,18 +49,14 @@ export function copyOfPayload(payload: unknown): unknown {
   return tryOr(payload, () => decodePayload(encodePayload(payload, "the payload")));
 }
 
-/** The reverse of `withTags`. An object that only resembles a tag is the application's own data. */
+/** The reverse of `withTags`. */
 export function withoutTags(value: unknown): unknown {
-  if (typeof value !== "object" || value === null || isUint8Array(value)) return value;
-  if (Array.isArray(value)) return value.map(withoutTags);
-  const fields = Object.entries(value);
-  const [name, text] = fields[0] ?? [];
-  if (fields.length === 1 && typeof text === "string") {
-    if (name === DATE && new Date(text).toJSON() === text) return new Date(text);
-    if (name === BIGINT && /^(0|-?[1-9]\d*)$/.test(text)) return BigInt(text);
-    if (name === UNDEFINED && text === "") return undefined;
-  }
-  return Object.fromEntries(fields.map(([name, field]) => [name, withoutTags(field)]));
+  return mapObjects(value, (fields) => revived(fields, TAGS));
+}
+
+/** Reads JSON in the stored form, which HTTP and the command line also use. */
+export function revivePayload(json: unknown): unknown {
+  return withoutTags(reviveValue(json));
 }
 
 /** Leaves what it cannot convert as it is, so that `encodeValue` refuses it. */
@@ -78,7 +83,10 @@ function tag(value: unknown, walk: Walk, usesToJson = true): unknown {
 
 function tagParts(value: object, walk: Walk): unknown {
   if (Array.isArray(value)) {
-    return Array.from(value, (element: unknown = { [UNDEFINED]: "" }, index) => tagAt(index, element, walk));
+    return Array.from(value, (element: unknown, index) => {
+      const tagged = tagAt(index, element, walk);
+      return element === undefined ? { [UNDEFINED]: "" } : tagged;
+    });
   }
   // Built-in classes, such as Map and Response, keep their content out of their fields.
   if (!isPlain(value) && Object.prototype.toString.call(value) !== "[object Object]") return value;
@@ -96,7 +104,7 @@ function tagParts(value: object, walk: Walk): unknown {
       walk.functions = functions;
     }
   }
-  if (names.every(isWellFormed)) return fields;
+  if (names.every(isWellFormed)) return escaped(fields, TAGS);
   return Object.fromEntries(names.map((name) => [toWellFormed(name), fields[name]]));
 }
 

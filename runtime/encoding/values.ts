@@ -1,6 +1,6 @@
 /**
  * Values between programs and the core: JSON becomes text, bytes are copied. Bytes inside of JSON stand in it as
- * `{"ayes:bytes":"AAE="}`, in base64: in stores, over HTTP and in exports.
+ * `{"ayes:bytes":"AAE="}`, in base64: in stores, over HTTP and in exports. `tags.ts` escapes JSON that looks the same.
  */
 
 import { isUint8Array } from "node:util/types";
@@ -11,9 +11,11 @@ import type { Json, Value } from "../api/operations.js";
 import { bytesBeyond, type Flaw, findFlaw } from "../support/json-shape.js";
 import { inUnits } from "../support/text.js";
 import { isInstance } from "../support/thrown-values.js";
+import { escaped, mapObjects, revived, type Tag } from "./tags.js";
 
 const BYTES = "ayes:bytes";
-const SIGN = `{"${BYTES}":"`;
+const SIGN = `"${BYTES}":"`;
+const TAGS: readonly Tag[] = [{ name: BYTES, read: bytesIn }];
 
 /** A value that is checked and encoded already. It passes between the layers of one process, and never reaches an application. */
 export class Encoded {
@@ -39,7 +41,8 @@ export function encodeValue(value: unknown, name = "the value"): CoreValue {
     hasBytes = true;
   });
   if (flaw) throw refusal(flaw, name);
-  const text = JSON.stringify(value, hasBytes ? signed : undefined);
+  const plain = hasBytes ? undefined : JSON.stringify(value);
+  const text = plain === undefined || plain.includes(SIGN) ? JSON.stringify(escapeValue(value), signed) : plain;
   if (bytesBeyond(text, LIMITS.valueBytes)) throw tooLarge(name, `${Buffer.byteLength(text)} bytes as JSON`);
   return text;
 }
@@ -47,7 +50,18 @@ export function encodeValue(value: unknown, name = "the value"): CoreValue {
 /** Decodes a value for its caller. It shares no memory with the core. */
 export function decodeValue(value: CoreValue): Value {
   if (typeof value !== "string") return ownBuffer(value);
-  return JSON.parse(value, holdsBytes(value) ? unsigned : undefined) as Json;
+  const json = JSON.parse(value) as Json;
+  return holdsBytes(value) ? reviveValue(json) : json;
+}
+
+/** Reads JSON in the stored form, which HTTP, the command line and exports also use. */
+export function reviveValue(json: unknown): Value {
+  return mapObjects(json, (fields) => revived(fields, TAGS)) as Value;
+}
+
+/** Prepares a decoded value, so that `JSON.stringify` writes its stored form. */
+export function escapeValue<T>(value: T): T {
+  return mapObjects(value, (fields) => escaped(fields, TAGS)) as T;
 }
 
 /** Whether the decoded value may be bytes or contain some. */
@@ -79,17 +93,13 @@ function signed(this: unknown, name: string, value: unknown): unknown {
   return isUint8Array(given) ? signOf(given) : value;
 }
 
-function unsigned(_name: string, value: unknown): unknown {
-  const text = typeof value === "object" && value !== null && BYTES in value ? value[BYTES] : undefined;
-  if (typeof text !== "string" || Object.keys(value as object).length > 1) return value;
-  const bytes = ownBuffer(Buffer.from(text, "base64"));
-  // Anything else under this name is data of the program.
-  if (signOf(bytes)[BYTES] !== text) return value;
-  return withJson(bytes);
+function bytesIn(text: string): { value: Uint8Array } | undefined {
+  const bytes = Buffer.from(text, "base64");
+  return bytes.toString("base64") === text ? { value: withJson(ownBuffer(bytes)) } : undefined;
 }
 
 function withJson(bytes: Uint8Array): Uint8Array {
-  // What a program prints as JSON can be stored again. It is hidden, so that the bytes equal any others.
+  // The method is not enumerable, so that the bytes equal any others.
   return Object.defineProperty(bytes, "toJSON", { value: () => signOf(bytes) });
 }
 

@@ -6,7 +6,7 @@ import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { FollowedFailure, SagaInfo, Undoing } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
-import { decodeValue } from "../encoding/values.js";
+import { decodeValue, escapeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { checkChoice } from "../validation/expectations.js";
 import { checkInteger } from "../validation/numbers.js";
@@ -208,10 +208,12 @@ function scheduleStatusOf({ name = "", plan: { dueAt, pattern, timeZone } }: Sto
 /** The JSON form that commands and the HTTP API share. Binary data is base64 in `bytes`, and a binary result in `resultBytes`. */
 export function jobBody({ data, result, undoing, ...fields }: JobValues): object {
   return {
-    ...fields,
+    ...escapeValue(fields),
     ...(undoing && { undoing: jobBody(undoing) }),
-    ...(data instanceof Uint8Array ? { bytes: Buffer.from(data).toString("base64") } : { data }),
-    ...(result instanceof Uint8Array ? { resultBytes: Buffer.from(result).toString("base64") } : { result }),
+    ...(data instanceof Uint8Array ? { bytes: Buffer.from(data).toString("base64") } : { data: escapeValue(data) }),
+    ...(result instanceof Uint8Array
+      ? { resultBytes: Buffer.from(result).toString("base64") }
+      : { result: escapeValue(result) }),
   };
 }
 

@@ -3,14 +3,13 @@
 import type { Value as Encoded } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { JobInfo } from "../api/jobs.js";
-import { encodePayload } from "../encoding/payloads.js";
+import { encodePayload, UNSTORABLE } from "../encoding/payloads.js";
 import { decodeValue } from "../encoding/values.js";
 import { CANCELLED_BY_HANDLER } from "../support/job-reasons.js";
 import { messageOf, truncate } from "../support/thrown-values.js";
 import type { JobRecord } from "./job-store.js";
 import { nameOf } from "./reports.js";
 
-const UNSTORABLE = "ayes:unstorable";
 const REASON_CHARACTERS = 500;
 
 /** Stands in the place of a result that cannot be stored. */
@@ -34,7 +33,7 @@ export function resultIn(stored: Encoded | undefined): Pick<JobInfo, "result" | 
   if (stored === undefined) return {};
   const result = decodeValue(stored);
   const resultError: unknown = Object(result)[UNSTORABLE];
-  return typeof resultError === "string" ? { resultError } : { result };
+  return typeof resultError === "string" && Object.keys(Object(result)).length === 1 ? { resultError } : { result };
 }
 
 /** The error for a caller or a parent that awaits a job which has failed or was cancelled. */

@@ -9,6 +9,7 @@ import { AyesError } from "../api/errors.js";
 import { DEDUPLICATION_MS, LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Store, StoreTransaction } from "../api/store.js";
+import { withoutTags } from "../encoding/payloads.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf } from "../support/thrown-values.js";
 import {
@@ -91,7 +92,10 @@ async function advance(t: StoreTransaction, found: StoredSchedule, job: Schedule
   // A stored time in the future has been overruled by `longestWait`, so the job is that of the latest time that was missed.
   const time = dueAt <= now ? dueAt : cronOf(pattern, timeZone).previousRuns(1, new Date(now))[0]?.getTime();
   if (time !== undefined)
-    t.send(found.queue, job.data, { ...job.options, id: idOf(found, new Date(time).toISOString()) });
+    t.send(found.queue, withoutTags(job.data) as Value, {
+      ...job.options,
+      id: idOf(found, new Date(time).toISOString()),
+    });
   if (next === undefined) await unschedule(t, found);
   else storePlan(t, found, { pattern, timeZone, dueAt: next });
 }

@@ -190,7 +190,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
 
   async schedule(pattern: string, options?: unknown): Promise<FunctionResult<Date>> {
     const request = checkSchedule(this.name, pattern, options);
-    await requireValidData(this, request.data);
+    await requireValidData(this, withoutTags(request.data));
     // The cron library is loaded when it is needed.
     const { schedule } = await import("../jobs/schedule.js");
     return this.#jobs.keys.transaction((t) => schedule(t, request));

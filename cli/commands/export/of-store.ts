@@ -1,6 +1,7 @@
 /** The keys and files of etcd or a database, as the lines that an export of a cluster has. */
 
 import { type FileRow, pathIn } from "../../../actors/data/file.js";
+import { escapeValue } from "../../../runtime/encoding/values.js";
 import type { Capabilities, CopiedEntry } from "../../../runtime/engines/engine.js";
 import { base64 } from "../../statements/json.js";
 import { exportLine, headerOf } from "./header.js";
@@ -24,7 +25,11 @@ export async function* keysFrom(store: Source): AsyncGenerator<object[]> {
 }
 
 function keyLine({ key, value, expiresAt }: CopiedEntry): object {
-  return { key, ...(value instanceof Uint8Array ? { bytes: base64(value) } : { value }), expiresAt };
+  return {
+    key,
+    ...(value instanceof Uint8Array ? { bytes: base64(value) } : { value: escapeValue(value) }),
+    expiresAt,
+  };
 }
 
 async function* fileLines(file: string, row: FileRow, content: AsyncIterable<Uint8Array>): AsyncGenerator<string> {

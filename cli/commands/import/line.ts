@@ -3,9 +3,10 @@
 import { OWN } from "../../../actors/data/key-order.js";
 import type { ConstraintRules } from "../../../runtime/api/cluster/constraints.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import type { Key, Operation, Value } from "../../../runtime/api/operations.js";
+import type { Key, Operation } from "../../../runtime/api/operations.js";
 import { NotJson, parseExactly } from "../../../runtime/encoding/text/json.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { reviveValue } from "../../../runtime/encoding/values.js";
 import { checkConstraint } from "../../../runtime/validation/constraints.js";
 import { SOMETHING_STAGED } from "../../../runtime/validation/file-operations.js";
 import { checkPath } from "../../../runtime/validation/file-paths.js";
@@ -99,7 +100,7 @@ function put(line: Fields): Asked {
   requireFields(line, ["key", "value", "bytes", "expiresAt"], "the line");
   if ("value" in line === "bytes" in line)
     throw new AyesError("invalid", 'a line with "key" must have exactly one of "value" and "bytes"');
-  const value = ("bytes" in line ? bytesOf(line.bytes) : line.value) as Value;
+  const value = "bytes" in line ? bytesOf(line.bytes) : reviveValue(line.value);
   const operation: Operation = { op: "put", key: line.key as Key, value };
   if (line.expiresAt === undefined) return checked(operation);
   if (typeof line.expiresAt !== "number")

@@ -3,6 +3,7 @@
 import { InvalidArgumentError } from "commander";
 import { AyesError } from "../../../runtime/api/errors.js";
 import type { Value } from "../../../runtime/api/operations.js";
+import { withoutTags } from "../../../runtime/encoding/payloads.js";
 import { valueIn } from "../../statements/parsing/arguments.js";
 import { counted } from "../../terminal/amounts.js";
 import { printWarning } from "../../terminal/engine.js";
@@ -226,7 +227,7 @@ async function dataOf(word: string | undefined): Promise<Value> {
   if ("literal" in source && source.respelled !== undefined) {
     printWarning(`${word} is stored as the number ${source.literal}. To send it as text, write '"${word}"'`);
   }
-  return load(source, fileReader(process.stdin));
+  return withoutTags(await load(source, fileReader(process.stdin))) as Value;
 }
 
 function integer(text: string): number {

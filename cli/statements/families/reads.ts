@@ -6,7 +6,7 @@ import type { Entry, Reading, ReadOptions, ReadResult, ScanPage, ScanQuery } fro
 import { EXIT } from "../../terminal/exit.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { padded, widthOf, wrapped } from "../../terminal/width.js";
-import { jsonLine, valueFacts } from "../json.js";
+import { jsonLine, valueFacts, valueLine } from "../json.js";
 import { keyText } from "../key-words.js";
 import { type Arguments, integerOf, keyOf } from "../parsing/arguments.js";
 import { READ_OPTIONS, READ_USAGE, readOptions } from "../read-options.js";
@@ -205,7 +205,7 @@ function lines(view: View, entries: readonly KeyAndValue[]): string {
 const WIDEST = 40;
 
 function jsonIfAny(value: Value | undefined): string {
-  return value === undefined ? "" : jsonLine(value);
+  return value === undefined ? "" : valueLine(value);
 }
 
 function pendingMark(view: View, { pending }: { pending?: true }): string {

@@ -4,6 +4,7 @@ import type { ErrorCode } from "../../../runtime/api/error-codes.js";
 import type { AyesError } from "../../../runtime/api/errors.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import type { WatchEvent } from "../../../runtime/api/watches.js";
+import { escapeValue } from "../../../runtime/encoding/values.js";
 import { eventBody } from "../../../runtime/server/http/protocol/answers.js";
 import { Problem } from "../../terminal/problem.js";
 import { harmless } from "../../terminal/view.js";
@@ -87,7 +88,7 @@ function changeText({ position, txn, changes }: WatchEvent): string {
   const texts = changes.map(({ key, value }) => {
     const name = typeof key === "string" ? key : JSON.stringify(key);
     if (value === undefined) return `${name} deleted`;
-    return `${name} = ${value instanceof Uint8Array ? `${value.length} bytes` : JSON.stringify(value)}`;
+    return `${name} = ${value instanceof Uint8Array ? `${value.length} bytes` : JSON.stringify(escapeValue(value))}`;
   });
   return harmless(`${position}  ${txn}  ${texts.join(", ")}`);
 }

@@ -1,6 +1,7 @@
 /** What `ayes import` takes besides lines of an export, and what it says of files that it does not take. */
 
 import { writeFileSync } from "node:fs";
+import { keysFrom } from "../../../cli/commands/export/of-store.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { type FoundObject, objectsIn } from "../../../cli/commands/import/objects.js";
 import { jsonLine } from "../../../cli/statements/json.js";
@@ -141,4 +142,14 @@ t.test("an empty file and a final row with a sum are imported with a warning", a
     err: /line 3: the last row, "Total"/,
   });
   t.match(await run("sku,count\nTotal,1\nTotal Recall,1\n", "--key", "{sku}"), { code: 0, err: /^$/ });
+});
+
+t.test("an export and its import keep bytes apart from JSON that looks like bytes", async (t) => {
+  const value = { real: Buffer.from([1]), json: { "ayes:bytes": "AQ==" } };
+  await cluster.put("source", value);
+  async function* entries(): AsyncGenerator<{ key: string; value: unknown }> {
+    yield { key: "tagged", value: (await cluster.get("source")).value };
+  }
+  for await (const [line] of keysFrom({ entries } as never)) await importing(JSON.stringify(line));
+  t.strictSame((await cluster.get("tagged")).value, value);
 });

@@ -267,3 +267,14 @@ t.test("mistakes and roles", async (t) => {
   }
   t.match(await cluster.queue("wrong").get("a"), { state: "running" });
 });
+
+t.test("HTTP reads and writes the stored form of tags", async (t) => {
+  const shown = [{ "ayes:bigint": "7" }, { "ayes:bytes": "AQ==" }].flatMap((tag) => [
+    tag,
+    { ...tag, "ayes:literal": "!" },
+  ]);
+  await ask("POST jobs/tags", { id: "a", data: shown });
+  const data = [7n, { "ayes:bigint": "7" }, Buffer.from([1]), { "ayes:bytes": "AQ==" }];
+  t.strictSame((await cluster.queue("tags").get("a"))?.data, data);
+  t.strictSame((await ask("GET jobs/tags?id=a")).jobs[0]?.data, shown);
+});

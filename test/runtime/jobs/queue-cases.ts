@@ -39,6 +39,25 @@ export const QUEUE_CASES: Record<string, Case> = {
     t.match(await takeWarning(unknown), /close: unknown option .*deadlineMs/);
   },
 
+  async "JSON that looks like a tag stays JSON in data, schedules, steps, events and results"(t, { queue, remote }) {
+    const json = [{ "ayes:bigint": "7" }, { "ayes:bytes": "AQ==" }, { "ayes:undefined": "" }];
+    const [data, result] = [{ json, real: 7n as never }, { "ayes:unstorable": "no" }];
+    const seen: unknown[] = [];
+    await queue.send(data, { id: "a" });
+    await queue.notify("a", "event", data);
+    t.strictSame((await remote.get("a"))?.data, data);
+    await queue.schedule("* * * * * *", { data });
+    await using _ = remote.work(async (job) => {
+      seen.push(job.data);
+      if (job.id === "a") seen.push(await job.step("step", () => data), await job.waitFor("event"));
+      return result;
+    });
+    t.strictSame(await queue.result("a"), result);
+    await until("the schedule has sent a job", () => seen.length > 3);
+    await queue.unschedule();
+    for (const one of seen) t.strictSame(one, data);
+  },
+
   async "a result reaches another process"(t, { queue, remote }) {
     const circular: Record<string, unknown> = {};
     circular.self = circular;

@@ -3,7 +3,7 @@
 import { runInNewContext } from "node:vm";
 import type { ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import { decodeValue, encodeValue } from "../../../runtime/encoding/values.js";
+import { decodeValue, encodeValue, reviveValue } from "../../../runtime/encoding/values.js";
 import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
 import { checkLimit, checkPlan, checkReadOptions } from "../../../runtime/validation/requests.js";
 import {
@@ -152,7 +152,9 @@ t.test("what enters is a copy", async (t) => {
   );
   const read = decodeValue(encodeValue(mixed));
   t.strictSame(read, { a: [Buffer.from([0, 255]), Buffer.from([105])], empty: Buffer.alloc(0) });
-  t.equal(encodeValue(JSON.parse(JSON.stringify(read))), encodeValue(mixed), "as a client without bytes writes it");
+  const printed: unknown = JSON.parse(JSON.stringify(read));
+  t.equal(encodeValue(reviveValue(printed)), encodeValue(mixed), "as a client without bytes writes it");
+  t.strictSame(decodeValue(encodeValue(printed)), printed, "the library takes JSON as JSON");
   const others = [{ "ayes:bytes": "?" }, { "ayes:bytes": "AP8=", more: 1 }, { "ayes:bytes": 1 }, { $bytes: "AP8=" }];
   for (const other of others) t.strictSame(decodeValue(encodeValue(other)), other);
   refuses(t, () => encodeValue([new Uint8Array(MIB + 1)]), "too-large", /limit is 1048576/);

@@ -6,6 +6,7 @@ import { AyesError, nextAfter, type Why } from "../../../api/errors.js";
 import type { OutcomeAnswer, Result, Value } from "../../../api/operations.js";
 import type { ReadResult } from "../../../api/reads.js";
 import type { WatchEvent } from "../../../api/watches.js";
+import { escapeValue, reviveValue } from "../../../encoding/values.js";
 
 export type Answer = { status: number; body: object; headers?: Record<string, string> };
 
@@ -65,7 +66,7 @@ export function errorBody(why: Why, next: string = nextAfter(why)): object {
 }
 
 export function valueBody(value: Value): object {
-  if (!(value instanceof Uint8Array)) return { value };
+  if (!(value instanceof Uint8Array)) return { value: escapeValue(value) };
   return { bytes: Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("base64") };
 }
 
@@ -75,7 +76,7 @@ export function valueBody(value: Value): object {
  */
 export function withBytes(entries: unknown, name: string): unknown {
   if (!Array.isArray(entries)) return entries;
-  return entries.map((entry, index) => (hasBytes(entry) ? withValue(entry, `${name}[${index}]`) : entry));
+  return entries.map((entry, index) => (hasBytes(entry) ? withValue(entry, `${name}[${index}]`) : reviveValue(entry)));
 }
 
 function hasBytes(entry: unknown): entry is { op?: unknown; bytes: unknown } {
@@ -110,7 +111,7 @@ export function ballotBody({ operations, checks, ...ballot }: Ballot): object {
 function entryBody(entry: object): object {
   const { value, content, ...rest } = entry as { value?: unknown; content?: unknown };
   const bytes = value ?? content;
-  return bytes instanceof Uint8Array ? { ...rest, ...valueBody(bytes) } : entry;
+  return bytes instanceof Uint8Array ? { ...rest, ...valueBody(bytes) } : escapeValue(entry);
 }
 
 export function eventBody({ changes, ...event }: WatchEvent): object {

@@ -2,6 +2,7 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { Key, PutOptions, Value } from "../../../api/operations.js";
+import { reviveValue } from "../../../encoding/values.js";
 import { checkChoice } from "../../../validation/expectations.js";
 import { answerToRead, answerToResult } from "../protocol/answers.js";
 import { BODY_BYTES, parseText, readBody, readJsonBody } from "../protocol/body.js";
@@ -98,5 +99,5 @@ function keyAndQueryOf(
 /** `application/octet-stream` is bytes, every other type JSON. The cluster checks the value. */
 async function readValue(request: Request): Promise<Value> {
   const read = typeOf(request) === BYTES_TYPE ? readBody : readJsonBody;
-  return (await read(request.env, BODY_BYTES.value)) as Value;
+  return reviveValue(await read(request.env, BODY_BYTES.value));
 }

@@ -91,6 +91,17 @@ t.test("composite keys stand as JSON in the query, and as arrays in bodies", asy
   for (const [path, says] of bad) await http.refused(t, await http.send(path), 400, says);
 });
 
+t.test("a value that is read and written again keeps its bytes, and its JSON that looks like bytes", async (t) => {
+  const value = { real: Buffer.from([1]), json: { "ayes:bytes": "AQ==" } };
+  const shown = { real: { "ayes:bytes": "AQ==" }, json: { "ayes:bytes": "AQ==", "ayes:literal": "!" } };
+  await http.cluster.put("tagged", value);
+  t.match(await http.send("/v1/keys/tagged"), { body: { value: shown } });
+  await http.put("tagged-copy", JSON.stringify(shown));
+  const body = JSON.stringify({ operations: [{ op: "put", key: "tagged", value: shown }] });
+  t.match(await http.send("/v1/transactions", { method: "POST", body }), { status: 200 });
+  for (const key of ["tagged", "tagged-copy"]) t.strictSame((await http.cluster.get(key)).value, value);
+});
+
 t.test("bytes", async (t) => {
   const bytes = Buffer.from([0, 255, 128, 10]);
   t.match(await http.put("bytes", bytes, { "content-type": "application/octet-stream" }), { status: 200 });

@@ -1,6 +1,7 @@
 /** Routes for workers in any language: they claim jobs, and report with a ticket how each job has ended. */
 
 import { AyesError } from "../../../../api/errors.js";
+import { revivePayload } from "../../../../encoding/payloads.js";
 import { jobBody } from "../../../../jobs/inspection.js";
 import { failTicket, finishTicket, postponeTicket, reportProgress, takeTickets } from "../../../../jobs/tickets.js";
 import { mustBe } from "../../../../validation/expectations.js";
@@ -47,7 +48,7 @@ export const ticketRoutes: readonly Route[] = [
     method: "put",
     path: "/v1/progress/{ticket}",
     answer: fromBody(["progress"], async ({ progress }, { cluster }, ticket) => {
-      await reportProgress(cluster, ticket, progress);
+      await reportProgress(cluster, ticket, revivePayload(progress));
       return { reported: ticket };
     }),
   },
