@@ -89,15 +89,15 @@ interface ReadingCollection<T> {
 
 /**
  * A typed view of the keys that share a prefix. With a schema, every value is validated when it is written and when it
- * is read, the schema's output is what gets stored, and a mismatch rejects with `invalid`. Without a schema, the type
- * is not checked at run time.
+ * is read, the schema's output is what gets stored, and a mismatch rejects with `invalid`. So does a write whose output
+ * the schema would change or reject at the next read. Without a schema, the type is not checked at run time.
  */
 export interface Collection<T, Input = T> extends ReadingCollection<T> {
   /** Reads one entry. `value` is undefined if it does not exist. */
   get(id: CollectionId, options?: ReadOptions): Promise<ReadResult<T>>;
   /** Sets one entry, in its own transaction. */
   put(id: CollectionId, value: Input, options?: PutOptions): Promise<Result>;
-  /** Atomically replaces a value with `change(value)`. `change` may run several times. */
+  /** Atomically replaces a value with `change(value)`. `change` may run several times. Stored fields that the schema hides are kept. */
   update(
     id: CollectionId,
     change: (value: T | undefined) => Input | Promise<Input>,

@@ -2,6 +2,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { afterKey, compareKeys } from "../../actors/data/key-order.js";
+import { sameValue } from "../../actors/data/value.js";
+import type { Value as CoreValue } from "../../actors/transaction.js";
 import type { Cluster } from "../api/cluster/cluster.js";
 import {
   type AnyCollection,
@@ -25,7 +27,7 @@ import type { Entry, ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api
 import type { ClearOptions, FunctionOptions, Transaction } from "../api/transactions.js";
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
 import { facadeOf, handled } from "../async/handled-promises.js";
-import { decodeValue, encodeValue } from "../encoding/values.js";
+import { copyOf, decodeValue, encodeValue } from "../encoding/values.js";
 import { copyOfArgument } from "../support/copied-arguments.js";
 import { describe } from "../support/json-shape.js";
 import { tryOr } from "../support/thrown-values.js";
@@ -36,12 +38,15 @@ import { warnOfOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
 import { type Clearing, clear, clearIn, type Peek, type Selection } from "./clear.js";
+import { withHiddenFields } from "./hidden-fields.js";
 import { numericSelection } from "./numeric-bounds.js";
 import { PendingCalls } from "./pending-calls.js";
 import { entriesOf, widerScan } from "./scans.js";
 
 /** The key after all that begin with `name/`. */
 const AFTER_SLASH = "0";
+
+type Change<T, Input> = (value: T | undefined) => Input | Promise<Input>;
 
 /** Where the values of a collection stand, and what they must be. */
 class Layout<T, Input> {
@@ -115,32 +120,73 @@ class Layout<T, Input> {
     return this.#accept(await this.#schema?.["~standard"].validate(value), value, key);
   }
 
-  /** Like `fit`, but returns a promise only if the schema is asynchronous. */
+  /** Like `fit`, for a value that will be written. It returns a promise only if the schema is asynchronous. */
   fitSoon(value: unknown, key: Key): { value: T } | Promise<T> {
     const answer = this.#schema?.["~standard"].validate(value);
-    if (!answer || !("then" in answer)) return { value: this.#accept(answer, value, key) };
-    return handled(this.#fitLater(answer, value, key));
+    if (!answer || !("then" in answer)) return this.#requireStable(this.#accept(answer, value, key), key);
+    return handled(this.#fitLater(answer, value, key).then((output) => settled(this.#requireStable(output, key))));
+  }
+
+  /** Every read validates the stored value again, so the schema must accept its own output and leave it as it is. */
+  #requireStable(output: T, key: Key): { value: T } | Promise<T> {
+    const schema = this.#schema?.["~standard"];
+    const stored = schema && encodedIfValid(output);
+    // The write itself refuses a value that cannot be stored.
+    if (!schema || stored === undefined) return { value: output };
+    const check = (answer: SchemaAnswer<T>): void => {
+      if (readsAs(answer, stored)) return;
+      const fault = answer.issues ? "reject" : "change";
+      const detail = `the schema would ${fault} its own output at the next read of ${JSON.stringify(key)}. The value was not written`;
+      throw new AyesError("invalid", detail, {
+        next: "convert the value before you write it, and give the collection a schema of the stored form",
+      });
+    };
+    const answer = schema.validate(decodeValue(stored));
+    // The output can share parts with the caller's value, which may change during the wait.
+    if ("then" in answer)
+      return handled(
+        Promise.resolve(answer)
+          .then(check)
+          .then(() => decodeValue(stored) as T),
+      );
+    check(answer);
+    return { value: output };
+  }
+
+  /**
+   * Resolves with the result of an update, and with the value to store. That value keeps the fields that the schema hides, unless they
+   * would change what the schema reads, as the old fields of a migration can.
+   */
+  async update(read: ReadResult, change: Change<T, Input>): Promise<{ changed: T; written: unknown }> {
+    const stored = this.#schema && copyOf(read.value);
+    const { value } = await this.read(read);
+    const seen = this.#schema && copyOf(value);
+    const changed = await settled(this.fitSoon(await change(value), read.key));
+    const merged = withHiddenFields(changed, seen, stored);
+    const plain = merged === changed ? undefined : encodedIfValid(changed);
+    const answer = plain && (await this.#schema?.["~standard"].validate(copyOf(merged)));
+    return { changed, written: answer && readsAs(answer, plain) ? merged : changed };
   }
 
   /** If the caller has changed the value meanwhile, the answer may contain that change. The original value is then validated again. */
   async #fitLater(answer: PromiseLike<SchemaAnswer<T>>, value: unknown, key: Key): Promise<T> {
-    const encoded = () => tryOr(undefined, () => encodeValue(value));
-    const original = encoded();
+    const original = encodedIfValid(value);
     const later = await answer;
-    if (original === undefined || isDeepStrictEqual(original, encoded())) return this.#accept(later, value, key);
+    if (original === undefined || isDeepStrictEqual(original, encodedIfValid(value)))
+      return this.#accept(later, value, key);
     return this.fit(decodeValue(original), key);
   }
 
   fitAtOnce(value: unknown, key: Key): T {
-    const answer = this.#schema?.["~standard"].validate(value);
-    if (answer instanceof Promise) {
-      answer.catch(() => {});
+    const fitting = this.fitSoon(value, key);
+    if (fitting instanceof Promise) {
+      fitting.catch(() => {});
       throw new AyesError(
         "invalid",
         "the schema validates asynchronously, but `put` is synchronous inside a transaction. Use `update` instead",
       );
     }
-    return this.#accept(answer, value, key);
+    return fitting.value;
   }
 
   #accept(answer: SchemaAnswer<T> | undefined, value: unknown, key: Key): T {
@@ -192,6 +238,19 @@ class Layout<T, Input> {
   }
 }
 
+function settled<T>(fitting: { value: T } | Promise<T>): T | Promise<T> {
+  return fitting instanceof Promise ? fitting : fitting.value;
+}
+
+function encodedIfValid(value: unknown): CoreValue | undefined {
+  return tryOr(undefined, () => encodeValue(value));
+}
+
+function readsAs(answer: SchemaAnswer<unknown>, expected: CoreValue): boolean {
+  const read = answer.issues ? undefined : encodedIfValid(answer.value);
+  return read !== undefined && sameValue(read, expected);
+}
+
 /** Calls of the cluster that a collection uses. */
 type Ground = Pick<Cluster, "get" | "put" | "del" | "scan" | "watch" | "transaction">;
 
@@ -227,7 +286,7 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
     return this.#ground.put(key, fitting.value as Value, options);
   }
 
-  async update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>, options?: FunctionOptions) {
+  async update(id: CollectionId, change: Change<T, Input>, options?: FunctionOptions) {
     return this.#ground.transaction((t) => new DraftCollection(t, this.layout).update(id, change), options);
   }
 
@@ -310,16 +369,15 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
     this.#t.put(key, this.#layout.fitAtOnce(value, key) as Value, options);
   }
 
-  update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>, options?: unknown): Promise<T> {
+  update(id: CollectionId, change: Change<T, Input>, options?: unknown): Promise<T> {
     warnOfOptions("t.collection().update", options, {});
     return this.#calls.write("update", this.#update(id, change));
   }
 
-  async #update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>): Promise<T> {
+  async #update(id: CollectionId, change: Change<T, Input>): Promise<T> {
     const key = this.key(id);
-    const { value } = await this.get(id);
-    const changed = await this.#layout.fit(await change(value), key);
-    this.#t.put(key, changed as Value);
+    const { changed, written } = await this.#layout.update(await this.#t.get(key), change);
+    this.#t.put(key, written as Value);
     return changed;
   }
 

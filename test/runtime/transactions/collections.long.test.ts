@@ -138,15 +138,90 @@ t.test("a schema checks what is written and read, and may change it", async (t) 
   t.match(await products.get("tea"), { value: { price: 3 } }, "nothing of it was written");
 
   const slow: Schema<number> = {
-    "~standard": { version: 1, vendor: "test", validate: async (value) => ({ value: Number(value) * 2 }) },
+    "~standard": { version: 1, vendor: "test", validate: async (value) => ({ value: Math.abs(Number(value)) }) },
   };
-  t.match(await cluster.collection("slow", slow).put("a", 2), { outcome: "committed" });
+  t.match(await cluster.collection("slow", slow).put("a", -4), { outcome: "committed" });
   t.equal((await cluster.get("slow/a")).value, 4);
   await t.rejects(
     cluster.transaction(async (t) => t.collection("slow", slow).put("a", 3)),
     { code: "invalid", message: /Use `update`/ },
   );
 });
+
+/** The same schema, with an answer that comes later. */
+function later<Input, T>({ "~standard": standard }: Schema<Input, T>): Schema<Input, T> {
+  return { "~standard": { ...standard, validate: async (value) => standard.validate(value) } };
+}
+
+for (const [kind, as] of Object.entries<typeof later>({ synchronous: (schema) => schema, asynchronous: later })) {
+  t.test(`a write is refused if its ${kind} schema would not read it back`, async (t) => {
+    const shop = await shopOf(t);
+    const unstable = { change: z.number().transform((euros) => euros * 100), reject: z.number().transform(String) };
+    for (const [fault, schema] of Object.entries<Schema<number, number | string>>(unstable)) {
+      const prices = shop.collection("prices", as(schema));
+      const refusal = { code: "invalid", message: new RegExp(`would ${fault} its own output.*prices/a.*not written`) };
+      await t.rejects(prices.put("a", 2), refusal);
+      await t.rejects(
+        prices.update("a", () => 2),
+        refusal,
+      );
+      const inside = shop.transaction((t) => t.collection(prices).put("a", 2));
+      await t.rejects(inside, kind === "synchronous" ? refusal : { code: "invalid" });
+    }
+    t.equal(await shop.count("prices/"), 0);
+
+    const Stable = z.object({
+      id: z.string().default(() => String(Math.random())),
+      name: z.string().trim().toLowerCase(),
+      count: z.coerce.number(),
+      at: z.coerce.date().transform((date) => date.toISOString()),
+      note: z.string().optional(),
+      photo: z.instanceof(Uint8Array),
+    });
+    const users = shop.collection("users", as(Stable));
+    await users.put("a", { name: " Ann ", count: "2", at: new Date(0), note: undefined, photo: Uint8Array.of(1) });
+    const { value } = await users.get("a");
+    t.match(value, { name: "ann", count: 2, at: "1970-01-01T00:00:00.000Z", photo: Buffer.of(1) });
+    await users.update("a", (user) => ({ ...(user as z.output<typeof Stable>), count: 3 }));
+    t.strictSame((await users.get("a")).value, { ...value, count: 3 });
+  });
+
+  t.test(`an update keeps the fields that its ${kind} schema hides`, async (t) => {
+    const shop = await shopOf(t);
+    const User = z.object({
+      note: z.string().optional(),
+      home: z.object({ city: z.string() }),
+      lines: z.array(z.object({ id: z.number().optional(), count: z.number() })),
+    });
+    const users = shop.collection("users", as(User));
+    const lines = [
+      { id: 1, count: 1, tax: 1 },
+      { count: 2, tax: 2 },
+      { count: 3, tax: 3 },
+    ];
+    await shop.put("users/a", { note: "old", phone: "555", home: { city: "Ulm", zip: 7 }, lines });
+    const seen = { home: { city: "Bonn" }, lines: [{ count: 9 }, { count: 2 }, { id: 1, count: 5 }] };
+    const changed = await users.update("a", (user) => {
+      delete user?.note;
+      return seen;
+    });
+    t.strictSame(changed, seen);
+    t.strictSame((await shop.get("users/a")).value, {
+      phone: "555",
+      home: { city: "Bonn", zip: 7 },
+      lines: [{ count: 9 }, { count: 2, tax: 2 }, { id: 1, count: 5, tax: 1 }],
+    });
+    await users.put("a", seen);
+    t.strictSame((await shop.get("users/a")).value, seen, "put replaces the whole value");
+
+    const Old = z.object({ amount: z.number() }).transform(({ amount }) => ({ count: amount }));
+    await shop.put("orders/a", { amount: 1 });
+    await shop
+      .collection("orders", as(z.union([Old, z.object({ count: z.number() })])))
+      .update("a", () => ({ count: 2 }));
+    t.strictSame((await shop.get("orders/a")).value, { count: 2 }, "the output of a migration is stored alone");
+  });
+}
 
 t.test("over a connection, with results in place of exceptions", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
