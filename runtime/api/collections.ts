@@ -35,7 +35,7 @@ export type SchemaIssue = {
 /** A value in a collection, with its id, its full key and the id of the transaction that last wrote it. */
 export type CollectionEntry<T> = { id: CollectionId; key: Key; value: T; version: string };
 
-/** Selects a range of ids in a collection. */
+/** Selects a range of ids in a collection. If the collection's name is a string, the bounds must be strings. */
 export type CollectionQuery = {
   /** The first id (inclusive). Default: the start of the collection. */
   start?: CollectionId | undefined;

@@ -64,8 +64,10 @@ export type ScanQuery = {
   reverse?: boolean | undefined;
 };
 
-/** Selects the keys to delete. It requires `prefix`, `start` or `end`. Use `{ prefix: "" }` for all keys. */
+/** Selects the keys to delete, by `prefix`, by `start` and `end`, or with `all`. An empty prefix and a bound that is `undefined` are refused. */
 export type ClearQuery = Omit<ScanQuery, "limit"> & {
+  /** Deletes all keys. It cannot be combined with a prefix or a bound. Default: false. */
+  all?: boolean | undefined;
   /** The maximum number of keys to delete. Default: no limit. */
   limit?: number | undefined;
 };

@@ -7,7 +7,7 @@ import type { Key } from "../api/operations.js";
 import type { ClearQuery, KeyPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionResult, Transaction, TransactionFunction } from "../api/transactions.js";
 import { grouped } from "../support/text.js";
-import { requireNoBareFilter, requireNoSecondFilter } from "../validation/deletions.js";
+import { checkClear, requireNoBareFilter, requireNoSecondFilter } from "../validation/deletions.js";
 import { checkScan } from "../validation/reads.js";
 
 /** The calls of a store that `clear` is made of. */
@@ -19,27 +19,20 @@ type Writing = Pick<Transaction, "keys" | "del">;
 type Part = ScanQuery & { limit: number };
 /** Whether a key of the range is one to delete: longer keys than its own may stand within a collection. */
 type Choice = (key: Key) => boolean;
-/** Gets the keys that would be deleted, page by page, before any key is deleted. It throws to refuse the deletion. */
-type Survey = (keys: readonly Key[]) => void;
-export type Selection = { has: Choice; survey?: Survey };
-/** Lists keys in a transaction function without making its commit depend on them. */
-export type Peek = (query: ScanQuery) => Promise<KeyPage>;
 
-const ALL: Selection = { has: () => true };
+const EVERY_KEY: Choice = () => true;
 
 export async function clearIn(
   t: Writing,
   query: ClearQuery,
   options: unknown,
-  { has: isMeant, survey }: Selection = ALL,
-  peek: Peek = (page) => t.keys(page),
+  isMeant: Choice = EVERY_KEY,
 ): Promise<number> {
   requireNoSecondFilter(options);
-  if (survey)
-    await runSurvey(survey, query, async (page) => ({ outcome: "committed", value: await peek(page), attempts: 1 }));
+  const range = checkClear(query);
   let deleted = 0;
-  const most = boundedBy(query).limit ?? Number.POSITIVE_INFINITY;
-  for (let rest: ScanQuery | undefined = query; rest && deleted < most; ) {
+  const most = range.limit ?? Number.POSITIVE_INFINITY;
+  for (let rest: ScanQuery | undefined = range; rest && deleted < most; ) {
     const page = await clearPage(t, { ...rest, limit: Math.min(LIMITS.pageEntries, most - deleted) }, isMeant);
     deleted += page.deleted;
     rest = page.next;
@@ -52,18 +45,17 @@ export async function clear(
   { run, awaitEarlier }: Clearing,
   query: ClearQuery,
   options?: ClearOptions,
-  { has: isMeant, survey }: Selection = ALL,
+  isMeant: Choice = EVERY_KEY,
 ): Promise<FunctionResult<number>> {
   requireNoBareFilter("clear", options);
+  const range = checkClear(query);
   // An earlier write of this process that committed later would bring its key back.
-  const waiting = awaitEarlier(checkScan({ ...boundedBy(query), limit: 1 }).range, options);
+  const waiting = awaitEarlier(checkScan({ ...range, limit: 1 }).range, options);
   const why = waiting && (await waiting);
   if (why) return { outcome: "aborted", why, attempts: 0 };
-  const failure = survey && (await runSurvey(survey, query, (page) => run((t) => t.keys(page), options)));
-  if (failure) return failure;
   let [deleted, attempts] = [0, 0];
-  const most = query.limit ?? Number.POSITIVE_INFINITY;
-  for (let rest: ScanQuery = { ...boundedBy(query), limit: LIMITS.lightOperations }; ; ) {
+  const most = range.limit ?? Number.POSITIVE_INFINITY;
+  for (let rest: ScanQuery = { ...range, limit: LIMITS.lightOperations }; ; ) {
     const part = { ...rest, limit: Math.min(rest.limit ?? 1, most - deleted) };
     const ended = await clearPart(part, (page) => run((t) => clearPage(t, page, isMeant), options)).catch(
       (error: unknown) => {
@@ -80,23 +72,6 @@ export async function clear(
     if (next === undefined || deleted >= most) return { ...ended, value: deleted, attempts };
     rest = next;
   }
-}
-
-/** Resolves with the result of a read that has failed. */
-async function runSurvey(
-  inspect: Survey,
-  query: ClearQuery,
-  list: (page: ScanQuery) => Promise<FunctionResult<KeyPage>>,
-): Promise<FunctionResult<never> | undefined> {
-  let left = query.limit ?? Number.POSITIVE_INFINITY;
-  for (let rest: ScanQuery | undefined = query; rest && left > 0; ) {
-    const read = await list({ ...rest, limit: Math.min(LIMITS.lightOperations, left) });
-    if (read.outcome !== "committed") return read;
-    inspect(read.value.keys);
-    left -= read.value.keys.length;
-    rest = read.value.next;
-  }
-  return undefined;
 }
 
 /** etcd takes fewer operations than a cluster. The next part is then as small. */
@@ -118,13 +93,6 @@ async function clearPage(
   const meant = keys.filter(isMeant);
   for (const key of meant) t.del(key);
   return { deleted: meant.length, ...(next && { next }) };
-}
-
-/** Refuses a query without any bound: it is more likely a mistake than a wish. */
-function boundedBy(query: ClearQuery): ScanQuery {
-  const { prefix, start, end } = Object(query) as ClearQuery;
-  if ((prefix ?? start ?? end) !== undefined) return query;
-  throw new AyesError("invalid", 'clear() requires a prefix, a start or an end. Use { prefix: "" } to delete all keys');
 }
 
 function stopped(deleted: number, why: Why): AyesError {

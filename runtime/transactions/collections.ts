@@ -37,9 +37,8 @@ import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
-import { type Clearing, clear, clearIn, type Peek, type Selection } from "./clear.js";
+import { type Clearing, clear, clearIn } from "./clear.js";
 import { withHiddenFields } from "./hidden-fields.js";
-import { numericSelection } from "./numeric-bounds.js";
 import { PendingCalls } from "./pending-calls.js";
 import { entriesOf, widerScan } from "./scans.js";
 
@@ -87,12 +86,10 @@ class Layout<T, Input> {
 
   readonly has = (key: Key): boolean => this.idOf(key) !== undefined;
 
-  selection(query: CollectionQuery): Selection {
-    return (typeof this.#name === "string" && numericSelection(this.#name, query)) || { has: this.has };
-  }
-
   /** No query leaves the collection, so one that comes from a client can be passed on. */
   range({ start, end, after, limit, reverse }: CollectionQuery): ScanQuery {
+    const number = [start, end, after].find((bound) => typeof bound === "number");
+    if (number !== undefined && typeof this.#name === "string") throw numericBound(this.#name, number);
     const how = { limit, reverse };
     if (start === undefined && end === undefined && after === undefined) return { prefix: this.prefix, ...how };
     const bounds = {
@@ -238,6 +235,14 @@ class Layout<T, Input> {
   }
 }
 
+function numericBound(name: string, bound: CollectionId): AyesError {
+  const quoted = JSON.stringify(name);
+  const detail = `collection ${quoted} orders its ids as text, where 1000 comes before 500, so the number ${bound} cannot be a bound. Nothing was read or deleted`;
+  return new AyesError("invalid", detail, {
+    next: `pass a string to compare the ids as text. A collection named [${quoted}] has other keys, and orders numbers by value`,
+  });
+}
+
 function settled<T>(fitting: { value: T } | Promise<T>): T | Promise<T> {
   return fitting instanceof Promise ? fitting : fitting.value;
 }
@@ -296,7 +301,7 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
 
   async clear(query: CollectionQuery = {}, options?: ClearOptions) {
     const { layout } = this;
-    return clear(this.#clearing, layout.range(checkCollectionClear(query)), options, layout.selection(query));
+    return clear(this.#clearing, layout.range(checkCollectionClear(query)), options, layout.has);
   }
 
   async scan(query: CollectionQuery = {}, options?: ReadOptions): Promise<CollectionPage<T>> {
@@ -331,25 +336,23 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   readonly #t: Writing;
   readonly #layout: Layout<T, Input>;
   readonly #calls: PendingCalls;
-  readonly #peek: Peek | undefined;
 
-  constructor(t: Writing, layout: Layout<T, Input>, calls = new PendingCalls(), peek?: Peek) {
+  constructor(t: Writing, layout: Layout<T, Input>, calls = new PendingCalls()) {
     this.#t = t;
     this.#layout = layout;
     this.#calls = calls;
-    this.#peek = peek;
   }
 
   /** Takes the name and schema from a collection that the program has, or as they are given. */
   static of<T, Input>(
     t: Transaction,
     calls: PendingCalls,
-    peek: Peek,
+    _peek: (query: ScanQuery) => unknown,
     about: CollectionName | AnyCollection<T, Input>,
     schema?: Schema<Input, T>,
   ) {
     const layout = about instanceof ClusterCollection ? about.layout : new Layout<T, Input>(about, schema);
-    return withCheckedCalls("t.collection()", new DraftCollection(t, layout, calls, peek));
+    return withCheckedCalls("t.collection()", new DraftCollection(t, layout, calls));
   }
 
   key(id: CollectionId): Key {
@@ -387,7 +390,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
 
   clear(query: CollectionQuery = {}, options?: unknown): Promise<number> {
     const range = this.#layout.range(checkCollectionClear(query));
-    return this.#calls.write("clear", clearIn(this.#t, range, options, this.#layout.selection(query), this.#peek));
+    return this.#calls.write("clear", clearIn(this.#t, range, options, this.#layout.has));
   }
 
   scan(query: CollectionQuery = {}): Promise<CollectionPage<T>> {

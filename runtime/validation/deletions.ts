@@ -1,43 +1,41 @@
 /** Keeps `clear` and bulk actions from changing more than was asked, where they would otherwise ignore a part of their arguments. */
 
-import { isDeepStrictEqual } from "node:util";
 import { isDate, isRegExp } from "node:util/types";
 import { COLLECTION_QUERY_RULES, type CollectionQuery } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
-import { edits } from "../encoding/text/nearest.js";
+import type { ClearQuery, ScanQuery } from "../api/reads.js";
+import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { warnOfOptions } from "./options.js";
 
-/** The options of reads and transactions, which select no keys. */
-const OPTIONS = ["deadlineMs", "maxAttempts", "protocol", "read", "replica", "signal", "values"];
-/** The fields that explain or confirm a deletion. */
-const REMARKS = ["reason", "comment", "force"];
-/** With these values, a filter selects everything. */
-const NEUTRAL: Readonly<Record<string, unknown>> = {
-  prefix: "",
-  where: {},
-  filter: {},
-  offset: 0,
-  skip: 0,
-  dryRun: false,
-  all: true,
-};
-/** The names by which Ayes and other storage libraries narrow a deletion. */
-const FILTERS =
-  /^(prefix|suffix|startsWith|endsWith|where|filter|match|pattern|ids?|keys?|[gl]te?|from|to|before|until|olderThan|except|exclude|offset|skip|take|dryRun)$/i;
+const USE_ALL = "to delete all keys, use { all: true }";
 
-/** In a range that is open at one end, any unknown field may be the missing bound. A closed range tolerates a field that is no filter. */
+/** Returns the range to delete. Only `all: true` selects all keys, because an empty prefix is more likely an unset variable. */
+export function checkClear(query: ClearQuery): ScanQuery {
+  requireDefined(Object(query), ["prefix", "start", "end"]);
+  // Each field is read by its name, because a spread misses getters of a class. The scan refuses the other fields.
+  const { all = false, prefix, start, end, limit, reverse, ...others }: ClearQuery = Object(query);
+  const range = { ...others, ...compact({ prefix, start, end, limit, reverse }) };
+  const hasBounds = [prefix, start, end].some((bound) => bound !== undefined);
+  if (typeof all !== "boolean") throw refusal(`all must be true or false, not ${describe(all)}`, USE_ALL);
+  if (all && hasBounds) throw refusal("clear() has both all: true and a prefix or a bound", "use only one of them");
+  if (all) return { ...range, prefix: "" };
+  if (!hasBounds) throw refusal("clear() requires a prefix, a start or an end", USE_ALL);
+  if (!selectsAll(range)) return range;
+  throw refusal(`the ${range.prefix === "" ? "prefix" : "start"} of clear() is empty, so it selects all keys`, USE_ALL);
+}
+
+export function selectsAll({ prefix, start, end }: ScanQuery): boolean {
+  return end === undefined && (start === undefined ? prefix === "" : start === "" && prefix === undefined);
+}
+
 export function checkCollectionClear(query: CollectionQuery): CollectionQuery {
   const next = "select the ids with start and end, or call clear() without arguments to delete the whole collection";
   if (Object.prototype.toString.call(query) !== "[object Object]")
     throw refusal(`collection.clear() takes a query object, not ${describe(query)}`, next);
-  const { start, end, after, reverse } = query;
-  const bounds = reverse ? [start, end ?? after] : [start ?? after, end];
-  const ignored = fieldsOf(query).find(
-    (name) => !Object.hasOwn(COLLECTION_QUERY_RULES, name) && (bounds.includes(undefined) || isFilter(name)),
-  );
+  const ignored = Object.keys(query).find((name) => !Object.hasOwn(COLLECTION_QUERY_RULES, name));
   if (ignored !== undefined) throw refusal(`collection.clear() cannot select by ${describe(ignored)}`, next);
-  warnOfOptions("collection.clear", query, COLLECTION_QUERY_RULES);
+  requireDefined(query, ["start", "end", "after"]);
   return query;
 }
 
@@ -51,22 +49,16 @@ export function requireNoBareFilter(call: string, second: unknown, states: reado
 /** In a transaction function, `clear` has no second argument. */
 export function requireNoSecondFilter(options: unknown): void {
   requireNoBareFilter("clear", options);
-  const ignored = fieldsOf(Object(options)).find(isFilter);
+  const [ignored] = typeof options === "object" ? Object.keys(options ?? {}) : [];
   if (ignored !== undefined)
     throw refusal(`clear() cannot select by ${describe(ignored)} in its second argument`, "pass a single query");
   warnOfOptions("t.clear", options, {});
 }
 
-/** The fields that can select something. */
-function fieldsOf(record: object): string[] {
-  const given = Object.entries(record).filter(
-    ([name, value]) => value !== undefined && !isDeepStrictEqual(value, NEUTRAL[name]),
-  );
-  return given.map(([name]) => name).filter((name) => !OPTIONS.includes(name) && !REMARKS.includes(name));
-}
-
-function isFilter(name: string): boolean {
-  return FILTERS.test(name) || Object.keys(COLLECTION_QUERY_RULES).some((known) => edits(name, known) <= 1);
+/** A bound that is present but `undefined` is usually a missing setting, and would widen the deletion. */
+function requireDefined(query: Readonly<Record<string, unknown>>, bounds: readonly string[]): void {
+  const unset = bounds.find((name) => name in query && query[name] === undefined);
+  if (unset) throw refusal(`the field ${unset} of clear() is undefined`, "give the field a value, or leave it out");
 }
 
 function refusal(detail: string, next: string): AyesError {

@@ -17,7 +17,7 @@ export async function cancelledCalls(t: Test, store: Store): Promise<void> {
     t.match(sent, { outcome: "unknown", why: cancelled, txn: "sent before, perhaps" });
     const work = () => t.fail("the function ran");
     t.match(await store.transaction(work, { signal: ended }), { outcome: "aborted", why: cancelled });
-    t.match(await store.clear({ prefix: "" }, { signal: ended }), { outcome: "aborted", why: cancelled });
+    t.match(await store.clear({ all: true }, { signal: ended }), { outcome: "aborted", why: cancelled });
     t.strictSame(await store.keys(), []);
     await t.rejects(store.get("a", { signal: "now" as never }), { code: "invalid", message: /AbortSignal/ });
   });

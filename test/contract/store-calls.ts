@@ -78,10 +78,25 @@ const PROMISES: Record<string, Subtest> = {
     t.match(await store.clear({ start: "many/010", end: "many/012" }), { value: 2 });
     t.match(await store.clear({ prefix: "many/" }), { outcome: "committed", value: 135 });
     t.match(await store.clear({ prefix: "many/" }), { outcome: "committed", value: 0 });
-    await t.rejects(store.clear({ prefix: undefined }), {
-      code: "invalid",
-      message: /Use \{ prefix: "" \} to delete all keys/,
-    });
+    const unset = [{ prefix: undefined }, { start: "a", end: undefined }, { start: undefined, end: "z" }];
+    const unmeant = [
+      {},
+      { prefix: "" },
+      { start: "" },
+      { all: false },
+      { all: "no" as never },
+      { all: true, end: "a" },
+    ];
+    await store.put("many/kept", 1);
+    for (const query of [...unset, ...unmeant]) {
+      const refusal = { code: "invalid", message: /Nothing was deleted/ };
+      await t.rejects(store.clear(query), refusal);
+      await t.rejects(
+        store.transaction((t) => t.clear(query)),
+        refusal,
+      );
+    }
+    t.match(await store.clear({ prefix: "many/", all: false }), { value: 1 });
     await t.rejects(store.clear({ prefix: "a", limit: 0 }), { code: "invalid" });
     const [orders, lines] = [store.collection<number>(["orders"]), ["orders", 7, "lines"]];
     for (const id of [1, 2, 7]) await orders.put(id, id);

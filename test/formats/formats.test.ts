@@ -97,7 +97,7 @@ t.test("the export of each release imports, and its constraints can be declared 
   for (const version of versions) {
     await t.test(version, (t) => expectExport(t, cluster, join(FORMATS, version, "export.jsonl")));
     for (const { prefix } of await cluster.constraints()) await cluster.unconstrain(prefix);
-    await cluster.clear({ prefix: "" });
+    await cluster.clear({ all: true });
   }
 });
 

@@ -87,7 +87,7 @@ t.test("copied in a shell", { skip: process.platform === "win32" }, async (t) =>
 });
 
 t.test("the commands themselves delete the listed key, and not its twin", async (t) => {
-  await cluster.clear({ prefix: "" });
+  await cluster.clear({ all: true });
   const serving = await serve(cluster);
   t.teardown(() => serving.close());
   const ayes = (...words: string[]) => runAyes(folder, words, { AYES_URL: serving.url });

@@ -32,7 +32,8 @@ async function answersOf(folder: string, url: string): Promise<unknown> {
   const app = await generous(library.connect)(url);
   const codeOf = (error: Ayes.AyesError) => error.code;
   try {
-    await app.clear({ prefix: "" });
+    // Every release accepts this range, which has all keys.
+    await app.clear({ start: "", end: "\u{10ffff}" });
     const keys = Array.from({ length: 40 }, (_, index) => (index % 2 === 0 ? `k${index}` : ["k", index]));
     const answers = [
       await Promise.all(keys.map((key, index) => app.put(key, VALUES[index % VALUES.length] ?? null))),

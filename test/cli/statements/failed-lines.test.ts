@@ -20,7 +20,7 @@ const NEXT = [BEGIN, "put next 1", "commit"];
 
 /** Resolves with the keys that the lines leave, and with what was printed. */
 async function enter(way: "script" | "paste", lines: string[]): Promise<{ keys: unknown[]; printed: string }> {
-  await cluster.clear({ prefix: "" }, { deadlineMs: 120_000 });
+  await cluster.clear({ all: true }, { deadlineMs: 120_000 });
   const output = new PassThrough();
   const printer = new Printer(viewOf({}, {}, ""), output, output);
   const session = new Session(embedded(cluster), fileReader(undefined));

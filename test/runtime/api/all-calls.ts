@@ -183,8 +183,8 @@ const OF_COLLECTION: Calls<Collection<Value>> = {
   put: (orders) => orders.put(7, 1),
   update: (orders) => orders.update(7, () => 2),
   del: (orders) => orders.del(8),
-  clear: (orders) => orders.clear({ start: 9 }),
-  scan: (orders) => orders.scan({ start: 7 }),
+  clear: (orders) => orders.clear({ start: "9" }),
+  scan: (orders) => orders.scan({ start: "7" }),
   scanAll: (orders) => iterate(orders.scanAll()),
   watch: (orders) => iterate(orders.watch()),
 };
@@ -195,8 +195,8 @@ const OF_DRAFT: Calls<TransactionCollection<Value>> = {
   put: (orders) => orders.put(7, 1),
   update: (orders) => orders.update(7, () => 2),
   del: (orders) => orders.del(8),
-  clear: (orders) => orders.clear({ start: 9 }),
-  scan: (orders) => orders.scan({ start: 7 }),
+  clear: (orders) => orders.clear({ start: "9" }),
+  scan: (orders) => orders.scan({ start: "7" }),
   scanAll: (orders) => iterate(orders.scanAll()),
 };
 

@@ -36,32 +36,28 @@ t.test("a filter that is not understood deletes nothing", async (t) => {
   }
   await t.rejects(app.clear({ prefix: "sessions/", after: "sessions/b" }), { code: "invalid" });
   await t.rejects(
-    app.transaction((t: Untyped) => t.clear({ prefix: "" }, { limit: 1 })),
+    app.transaction((t: Untyped) => t.clear({ all: true }, { limit: 1 })),
     { code: "invalid" },
   );
   t.equal((await sessions.scan()).entries.length, 3);
 });
 
-t.test("a surplus field that selects nothing is not refused", async (t) => {
-  const all = [undefined, { deadlineMs: 9000 }, { prefix: "" }, { prefix: undefined }];
-  const some = [
-    { start: "b", end: "d", reason: "logout" },
-    { start: "b", values: false },
-  ];
+t.test("a bound that is undefined, or a surplus field, deletes nothing", async (t) => {
+  const unset = [{ end: undefined }, { start: "b", end: undefined }, { start: undefined }, { after: undefined }];
+  const surplus = [{ prefix: "" }, { prefix: undefined }, { end: "c", dryRun: true }, { all: false }];
   for (const clear of CLEARS) {
-    const counts = [];
-    for (const query of [...all, ...some]) counts.push(await fill().then(() => clear(query)));
-    t.same(counts, [3, 3, 3, 3, 2, 2]);
+    await fill();
+    for (const query of [...unset, ...surplus])
+      await t.rejects(clear(query), { code: "invalid", message: /Nothing was deleted/ });
+    t.same([await clear({ end: "b", limit: undefined }), await clear()], [1, 2]);
   }
 });
 
-t.test("an open range tolerates a remark, and a filter that selects everything", async (t) => {
-  const surplus = [{ reason: "retention" }, { force: true }, { dryRun: false }, { offset: 0 }, { where: {} }];
-  for (const clear of CLEARS) {
-    for (const more of surplus) t.equal(await fill().then(() => clear({ end: "c", ...more })), 2);
-    for (const query of [{ dryRun: true }, { offset: 1 }, { where: { user: undefined } }, { all: false }])
-      await t.rejects(clear(query), { code: "invalid" });
-  }
+t.test("all: true deletes all keys", async (t) => {
+  await Promise.all([fill(), app.put(["a", 1], 1)]);
+  t.equal(await app.transaction((t: Untyped) => t.clear({ all: true, limit: 1, reverse: true })), 1);
+  t.equal(await app.clear({ start: "", end: "" }), 0);
+  t.equal(await app.clear({ all: true }), 3);
 });
 
 t.test("a filter in place of the options changes nothing", async (t) => {
@@ -71,7 +67,7 @@ t.test("a filter in place of the options changes nothing", async (t) => {
   const actions = ["retryAll", "runAll", "cancelAll", "removeAll"].map((name) => mails[name].bind(mails));
   for (const filter of [() => false, new Date(0), /ann/]) {
     for (const call of [...CLEARS, ...actions]) await t.rejects(call({}, filter), refusal);
-    await t.rejects(app.clear({ prefix: "" }, filter), refusal);
+    await t.rejects(app.clear({ all: true }, filter), refusal);
   }
   for (const action of actions) await t.rejects(action({}, "failed"), refusal);
   t.equal((await sessions.scan()).entries.length, 3);

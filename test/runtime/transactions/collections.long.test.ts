@@ -67,10 +67,11 @@ for (const [name, keyOf] of NAMES) {
       ["3", 3],
       ["1", 11],
     ]);
-    t.match(await orders.scan({ start: 2 }), { entries: [{ value: { count: 3 } }] });
-    t.match((await orders.scan({ start: 1, end: 3 })).entries.length, 1);
-    t.match((await orders.scan({ after: 1 })).entries.length, 1);
-    t.match((await orders.scan({ start: 3, after: 1 })).entries.length, 1, "a bound holds beside `after`");
+    const id = typeof name === "string" ? String : Number;
+    t.match(await orders.scan({ start: id(2) }), { entries: [{ value: { count: 3 } }] });
+    t.match((await orders.scan({ start: id(1), end: id(3) })).entries.length, 1);
+    t.match((await orders.scan({ after: id(1) })).entries.length, 1);
+    t.match((await orders.scan({ start: id(3), after: id(1) })).entries.length, 1, "a bound holds beside `after`");
     t.intercept(process, "emitWarning", { value: () => undefined });
     const foreign = { rest: { prefix: "shop" }, prefix: "shop" } as object;
     t.same((await orders.scan(foreign)).entries.length, 2, "nobody leaves the collection by a query");
@@ -89,6 +90,24 @@ for (const [name, keyOf] of NAMES) {
     ]);
   });
 }
+
+t.test("a collection whose ids sort as text refuses a number as a bound", async (t) => {
+  const shop = await shopOf(t);
+  const orders = shop.collection<number>("orders");
+  for (const id of [5, 59, 120, 1000]) await orders.put(id, id);
+  const refusal = { code: "invalid", message: /"orders" orders its ids as text/ };
+  for (const query of [{ start: 100 }, { start: "1", end: 0 }, { after: 5 }]) {
+    await t.rejects(orders.scan(query), refusal);
+    await t.rejects(orders.scanAll(query)[Symbol.asyncIterator]().next(), refusal);
+    await t.rejects(orders.clear(query), refusal);
+    for (const call of ["scan", "clear"] as const)
+      await t.rejects(
+        shop.transaction(async (t) => void (await t.collection(orders)[call](query))),
+        refusal,
+      );
+  }
+  t.equal(await orders.clear({ end: "5" }), 2);
+});
 
 t.test("in a transaction, several collections change together", async (t) => {
   const shop = await shopOf(t);

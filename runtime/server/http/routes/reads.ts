@@ -3,6 +3,7 @@
 import { stream } from "hono/streaming";
 import type { StreamingApi } from "hono/utils/stream";
 import type { Cluster } from "../../../api/cluster/cluster.js";
+import { AyesError } from "../../../api/errors.js";
 import type {
   Entry,
   ReadOptions,
@@ -13,6 +14,7 @@ import type {
   SnapshotScan,
 } from "../../../api/reads.js";
 import { compact } from "../../../support/defined-properties.js";
+import { selectsAll } from "../../../validation/deletions.js";
 import { errorForClient } from "../incidents.js";
 import { answerToError, answerToResult, ok, valueBody, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
@@ -58,8 +60,13 @@ export const readRoutes: readonly Route[] = [
       const how = writeOptionsFrom(compact({ deadlineMs, protocol }));
       const hasKey = probeOf(cluster, compact({ deadlineMs: how.deadlineMs }));
       const bounds = await boundsIn(given, hasKey);
+      if (Object.keys(bounds).length === 0) {
+        const detail = "a deletion requires a prefix, a start or an end. Nothing was deleted";
+        throw new AyesError("invalid", detail, { next: "to delete all keys, use an empty prefix" });
+      }
       await requireMeantEnd(given, bounds, hasKey);
-      const { attempts: _, txn = "", ...ended } = await cluster.clear(scanOf(given, bounds), how);
+      const query = selectsAll(bounds) ? { ...scanOf(given, {}), all: true } : scanOf(given, bounds);
+      const { attempts: _, txn = "", ...ended } = await cluster.clear(query, how);
       return ended.outcome === "committed"
         ? ok({ outcome: ended.outcome, deleted: ended.value })
         : answerToResult({ ...ended, txn });

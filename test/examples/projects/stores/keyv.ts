@@ -35,6 +35,7 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   }
 
   async clear(): Promise<void> {
-    await this.#keys.clear({ prefix: this.#prefix + (this.namespace === undefined ? "" : `${this.namespace}:`) });
+    const prefix = this.#prefix + (this.namespace === undefined ? "" : `${this.namespace}:`);
+    await this.#keys.clear(prefix === "" ? { all: true } : { prefix });
   }
 }

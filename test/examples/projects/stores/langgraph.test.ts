@@ -14,5 +14,5 @@ Object.assign(globalThis, vitest);
 validate({
   checkpointerName: "ayes",
   createCheckpointer: () => new Checkpoints(cluster),
-  destroyCheckpointer: async () => void (await cluster.clear({ prefix: "" })),
+  destroyCheckpointer: async () => void (await cluster.clear({ all: true })),
 });

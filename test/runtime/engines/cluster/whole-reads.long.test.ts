@@ -161,7 +161,7 @@ t.test("a token's listing finds a key that moves into a prefix which the listing
   const snapshot = cluster.snapshot.bind(cluster);
   const moveTo = (place: string) =>
     cluster.transaction(async (t) => {
-      await t.clear({ prefix: "" });
+      await t.clear({ all: true });
       for (const { path } of (await t.files.list()).files) await t.files.delete(path);
       t.put(place, 1);
       await t.files.write(place, "");

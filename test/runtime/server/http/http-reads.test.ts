@@ -105,3 +105,11 @@ t.test("what is no question is refused", async (t) => {
   ];
   for (const [body, status, says] of bodies) await http.refused(t, await http.post("/v1/snapshot", body), status, says);
 });
+
+t.test("an empty prefix or start deletes all keys", async (t) => {
+  for (const query of ["prefix=", "start="]) {
+    await http.cluster.put("last", 1);
+    t.match(await http.send(`/v1/scan?${query}&deadlineMs=120000`, { method: "DELETE" }), { status: 200 });
+    t.equal(await http.cluster.count(), 0);
+  }
+});

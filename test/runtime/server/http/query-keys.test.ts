@@ -31,7 +31,7 @@ async function ask(method: string, query: Query, path = "/v1/scan") {
 }
 
 async function fill(keys: Key[]): Promise<void> {
-  await cluster.clear({ prefix: "" });
+  await cluster.clear({ all: true });
   await cluster.transact(keys.map((key) => ({ op: "put", key, value: 1 })));
 }
 
