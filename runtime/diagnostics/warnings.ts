@@ -13,6 +13,7 @@ export type WarningCode =
   | "AYES_LOG"
   | "AYES_PARTICIPANT"
   | "AYES_CLIENT"
+  | "AYES_CONSTRAINT"
   | "AYES_REBUILD"
   | "AYES_SCHEMA"
   | "AYES_TRACING";

@@ -2,6 +2,7 @@
 
 import type { Cluster } from "../api/cluster/cluster.js";
 import type { Constraining } from "../api/cluster/constraints.js";
+import { warnOnce } from "../diagnostics/warnings.js";
 import type { ClusterAdmin, ClusterEngine } from "../engines/engine.js";
 import { EngineStore, type StoreOptions } from "./store.js";
 
@@ -30,7 +31,11 @@ export class ClusterStore extends EngineStore implements Cluster {
   }
 
   readonly constraints: Cluster["constraints"] = () => this.#constraints.constraints();
-  readonly constrain: Cluster["constrain"] = (...args) => this.#constraints.constrain(...args);
+  readonly constrain: Cluster["constrain"] = async (...args) => {
+    const result = await this.#constraints.constrain(...args);
+    if (result.warning !== undefined) warnOnce("AYES_CONSTRAINT", result.warning);
+    return result;
+  };
   readonly unconstrain: Cluster["unconstrain"] = (...args) => this.#constraints.unconstrain(...args);
   readonly backup: Cluster["backup"] = () => this.#admin.backup();
   readonly compact: Cluster["compact"] = (...args) => this.#admin.compact(...args);

@@ -58,7 +58,7 @@ export function checkChangeOptions(options: unknown = {}): CheckedChange {
 export function checkConstraint(constraint: unknown): { prefix: Key; rules: ConstraintRules } {
   const { prefix, ...rules } = requireObject(constraint, "the constraint");
   checkRules(rules, "the constraint");
-  checkRequiredPrefix(prefix);
+  checkNewPrefix(prefix);
   return { prefix: prefix as Key, rules: rules as ConstraintRules };
 }
 
@@ -66,6 +66,17 @@ export function checkConstraint(constraint: unknown): { prefix: Key; rules: Cons
 export function checkRequiredPrefix(prefix: unknown): string {
   if (prefix === undefined) throw new AyesError("invalid", 'the prefix is missing. Use "" for all keys');
   return checkPrefix(prefix);
+}
+
+/** Checks the prefix of a new constraint. A `*` would be taken literally, so the constraint would protect nothing. */
+export function checkNewPrefix(prefix: unknown): string {
+  const checked = checkRequiredPrefix(prefix);
+  const key = prefix as Key;
+  const star = key.indexOf("*");
+  if (star < 0) return checked;
+  const detail = `a constraint takes a prefix without wildcards, but ${JSON.stringify(key)} has a *. The constraint was not added`;
+  const plain = JSON.stringify(star === 0 ? "" : key.slice(0, star));
+  throw new AyesError("invalid", detail, { next: `use the prefix ${plain}, which covers all keys that begin with it` });
 }
 
 /** The operations that write the constraints. */

@@ -13,7 +13,6 @@ import type {
 } from "ajv/dist/2020.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
-import { warnOnce } from "../diagnostics/warnings.js";
 import { edits } from "../encoding/text/nearest.js";
 import { findFlaw } from "../support/json-shape.js";
 import { inUnits } from "../support/text.js";
@@ -94,7 +93,7 @@ function misfitBy(rules: Rules, schema: string, value: string): string | undefin
 
 function reasonAgainst(text: string): string | undefined {
   try {
-    const { $schema, ...own } = JSON.parse(text, warnOfProto) as { $schema?: unknown };
+    const { $schema, ...own } = JSON.parse(text, refuseProto) as { $schema?: unknown };
     const isOlder = isDraft07($schema);
     // A misspelt keyword would have no effect, so everything that ajv passes over is checked.
     const remarks: string[] = [];
@@ -112,10 +111,10 @@ function reasonAgainst(text: string): string | undefined {
   }
 }
 
-/** Ajv skips this property without a remark. The schema stays valid, because the constraints of 0.7.0 can contain it. */
-function warnOfProto(keyword: string, value: unknown): unknown {
+/** Ajv skips this property without a remark. */
+function refuseProto(keyword: string, value: unknown): unknown {
   if (keyword === "properties" && Object.hasOwn(Object(value), "__proto__"))
-    warnOnce("AYES_OPTION", 'constrain: properties cannot check __proto__. Use patternProperties with "^__proto__$"');
+    throw new Error('properties cannot check __proto__. Use patternProperties with "^__proto__$"');
   return value;
 }
 

@@ -55,8 +55,13 @@ export function checkVoter(
   throw new AyesError("no-such-node", `there is no node ${name}. ${voters}`);
 }
 
-/** Checks a pattern of keys. It is compared with keys as the core has them. */
+/** Checks a pattern of keys. It is compared with keys as the core has them. A text that ends with a separator is meant as a prefix. */
 function checkPattern(keys: unknown): string {
   if (keys === "") throw new AyesError("invalid", "keys must not be empty");
-  return checkText(keys, "keys");
+  const pattern = checkText(keys, "keys");
+  if (pattern.includes("*") || !/[/:._-]$/.test(pattern)) return pattern;
+  const detail = `a validator takes a pattern of keys, so ${JSON.stringify(pattern)} would match only that one key. The validator was not changed`;
+  throw new AyesError("invalid", detail, {
+    next: `use ${JSON.stringify(`${pattern}*`)} for all keys with that prefix`,
+  });
 }

@@ -32,6 +32,9 @@ export type ConstraintKind = Kind;
 /** The rules for the keys that start with `prefix`. The prefix `""` matches every key. */
 export type Constraint = ConstraintRules & { prefix: Key };
 
+/** The result of `constrain()`. A new constraint has a `warning` if it misses array keys of the same name. */
+export type Constrained = Result & { warning?: string };
+
 /** Options of `constrain()` and `unconstrain()`. */
 export type ChangeOptions = {
   /** The commit protocol: `2pc` or `3pc`. Default: the cluster's protocol. */
@@ -47,13 +50,14 @@ export interface Constraining {
   /**
    * Adds rules for all keys that start with `prefix`, in one transaction. After it commits, a write that violates a
    * rule is aborted with `constraint`. A rule replaces an existing rule of the same kind on the same prefix.
+   * A prefix with a `*` is refused, and a string covers no array keys.
    *
    * Every replica first checks all existing values under the prefix, and serves nothing else during the check. If a
    * value violates a rule, the call is aborted with `constraint`, and `why.detail` names the first keys. The call waits
    * for transactions that are writing these keys, and blocks new ones until it ends. Bad input rejects with `invalid`
    * or `too-large`.
    */
-  constrain(prefix: Key, rules: ConstraintRules, options?: ChangeOptions): Promise<Result>;
+  constrain(prefix: Key, rules: ConstraintRules, options?: ChangeOptions): Promise<Constrained>;
   /**
    * Removes the rules of the given kinds from `prefix`, or all of its rules. Rejects with `not-found`, and changes
    * nothing, if there is no such rule.

@@ -4,7 +4,6 @@ import { z } from "zod";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { checkSchema, misfit } from "../../../runtime/validation/json-schema.js";
 import { type Test, t } from "../../tap.js";
-import { takeWarning } from "../jobs/warnings.js";
 
 function refuses(t: Test, schema: unknown, code: string, reason: RegExp): void {
   try {
@@ -105,9 +104,11 @@ t.test("a computed multiple fits, also next to a typed one", async (t) => {
   t.equal(misfit('{"items":{"multipleOf":0.01}}', JSON.stringify([...prices, 19.99])), undefined);
 });
 
-t.test("a schema with __proto__ among its properties stays valid, with a warning", async (t) => {
-  t.equal(checkSchema({ properties: { ["__proto__"]: false } }, "shape"), '{"properties":{"__proto__":false}}');
-  t.match(await takeWarning("cannot check __proto__"), /patternProperties/);
+t.test("a schema with __proto__ among its properties is refused, but works where it is stored", async (t) => {
+  const refusal = { code: "invalid", message: /cannot check __proto__. Use patternProperties/ };
+  t.throws(() => checkSchema({ properties: { ["__proto__"]: false } }, "shape"), refusal);
+  const stored = '{"properties":{"__proto__":false,"a":{"type":"number"}}}';
+  t.strictSame([misfit(stored, '{"a":1}'), misfit(stored, '{"a":""}')], [undefined, "/a must be number"]);
 });
 
 t.test("only the own fields of an object count", async (t) => {

@@ -14,6 +14,7 @@ import { prefixRange } from "../../../../actors/data/key-order.js";
 import type { Check, ClientOperation, Entry, Position } from "../../../../actors/transaction.js";
 import type {
   ChangeOptions,
+  Constrained,
   Constraining,
   Constraint,
   ConstraintKind,
@@ -29,6 +30,7 @@ import {
   type CheckedChange,
   checkChangeOptions,
   checkKinds,
+  checkNewPrefix,
   checkRequiredPrefix,
   checkRules,
   grouped,
@@ -70,14 +72,33 @@ export class Constraints implements Constraining {
     return grouped(rows.flatMap(({ key, stored }) => constraintIn({ key, value: stored.value }) ?? []));
   }
 
-  async constrain(prefix: Key, rules: ConstraintRules, options?: ChangeOptions): Promise<Result> {
-    const bound = checkRequiredPrefix(prefix);
+  async constrain(prefix: Key, rules: ConstraintRules, options?: ChangeOptions): Promise<Constrained> {
+    const bound = checkNewPrefix(prefix);
     const operations = operationsFor(bound, checkRules(rules));
     const asked = checkChangeOptions(options);
-    const seen = await this.#look(bound, operations, asked);
+    const isNew = !(await this.#areStored(operations, asked.deadlineMs));
+    const seen = isNew ? await this.#look(bound, operations, asked) : undefined;
     if (typeof seen === "object") return { outcome: "aborted", txn: newId(), why: shownWhy(seen) };
     const looked: ClientOperation[] = seen === undefined ? [] : [{ op: "put", key: LOOKED, value: String(seen) }];
-    return this.#change([...operations, ...looked], [], asked);
+    const result = await this.#change([...operations, ...looked], [], asked);
+    if (!isNew || result.outcome !== "committed" || typeof prefix !== "string") return result;
+    // The constraint has committed, so a failed read must not fail the call.
+    const parts = await this.#arrayPrefixLike(prefix, asked).catch(() => undefined);
+    if (!parts) return result;
+    const [text, array] = [prefix, parts].map((key) => JSON.stringify(key));
+    const warning = `the constraint on ${text} covers only string keys, but array keys that begin with ${array} exist. To cover them, add the constraint with the prefix ${array}`;
+    return { ...result, warning };
+  }
+
+  /** Finds an array prefix that has keys, and that is named like this one: `["shop", "orders"]` for `shop/orders/`. */
+  async #arrayPrefixLike(prefix: string, { deadlineMs }: CheckedChange): Promise<string[] | undefined> {
+    const name = prefix.replace(/[/:]$/, "");
+    if (name === "") return undefined;
+    for (const parts of /[/:]/.test(name) ? [[name], name.split(/[/:]/)] : [[name]]) {
+      const pages = rowPages(this.#options.ask, boundRange(checkPrefix(parts)), 1, deadlineMs);
+      for await (const { entries } of pages) if (entries.length > 0) return parts;
+    }
+    return undefined;
   }
 
   /**
@@ -96,7 +117,7 @@ export class Constraints implements Constraining {
     const violators = rules.filter(({ canBe }) => canBe);
     const sight = { misfit };
     let since: Position | undefined;
-    if (violators.length === 0 || (await this.#areStored(operations, deadlineMs))) return undefined;
+    if (violators.length === 0) return undefined;
     const pages = rowPages(this.#options.ask, boundRange(bound), LOOKED_AT_ONCE, deadlineMs);
     for await (const { entries, more, position } of pages) {
       // Replicas look at a few themselves: that is as quick as any transaction.

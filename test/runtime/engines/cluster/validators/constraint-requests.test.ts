@@ -2,8 +2,9 @@
 
 import type { ConstraintRules } from "../../../../../runtime/api/cluster/constraints.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
-import { GENEROUS, generous, serve } from "../../../../fixture.js";
+import { connect, GENEROUS, generous, serve } from "../../../../fixture.js";
 import { t } from "../../../../tap.js";
+import { takeWarning, warningsWith } from "../../../jobs/warnings.js";
 import { COMMITTED, opened, violated } from "./constrained.js";
 
 t.test("over a link and HTTP it is the same", async (t) => {
@@ -87,6 +88,9 @@ t.test("what is there already is named, and what is bad input changes nothing", 
     ["a/", { maxBytes: -1 }, /maxBytes must be an integer/],
     ["a/", { shape: { $ref: "http://example.org/" } }, /Only references within the schema/],
     ["a/", { minimum: 0 }, /unknown field "minimum"/],
+    ["accounts/*", { min: 0 }, /without wildcards.*not added/],
+    ["users/*/age", { min: 0 }, /without wildcards/],
+    [["accounts", "*"], { min: 0 }, /without wildcards/],
     [undefined, { min: 0 }, /the prefix is missing/],
     [3, { min: 0 }, /the prefix must be a string/],
     ["\u0000", { min: 0 }, /reserved for the internal keys/],
@@ -104,4 +108,22 @@ t.test("what is there already is named, and what is bad input changes nothing", 
   const longest = "x".repeat(1024);
   t.match(await cluster.constrain(longest, { mustExist: true }), COMMITTED);
   t.match(await cluster.put(longest, 1), violated(longest, `must-exist on ${longest}`));
+});
+
+t.test("a new constraint says if it misses the array keys of its name", async (t) => {
+  const cluster = await opened(t, { temporary: true, replicas: 1 });
+  const serving = await serve(cluster);
+  const client = await connect(serving.url);
+  t.teardown(() => client.close().then(() => serving.close()));
+  await cluster.put(["accounts", 1], 1);
+  await cluster.put(["shop", "orders", 1], 1);
+  t.match(await cluster.constrain("accounts/", { min: 0 }), COMMITTED);
+  t.match(await takeWarning('"accounts/"'), /with the prefix \["accounts"\]/);
+  await client.constrain("shop/orders/", { createOnly: true });
+  t.match(await takeWarning('"shop/orders/"'), /with the prefix \["shop","orders"\]/);
+  for (const prefix of ["accounts/", ["accounts"], "account", "users/", ""])
+    t.match(await cluster.constrain(prefix, { min: 0 }), { ...COMMITTED, warning: undefined });
+  t.strictSame(warningsWith("constraint"), []);
+  await t.rejects(client.constrain("accounts/*", { min: 0 }), { code: "invalid", next: /"accounts\/"/ });
+  await t.rejects(cluster.unconstrain("accounts/*"), { code: "not-found" }, "a stored prefix may have a star");
 });

@@ -36,6 +36,10 @@ t.test("what is refused changes nothing", async (t) => {
   for (const keys of ["", 1, "\ud800", null]) {
     await refused("n1", { rule: "create-only", keys }, { code: "invalid", message: /keys/ });
   }
+  for (const keys of ["accounts/", "accounts:"]) {
+    const refusal = { code: "invalid", message: /only that one key/, next: new RegExp(`"${keys}\\*"`) };
+    await refused("n1", { rule: "minimum", keys, least: 0 }, refusal);
+  }
   await refused("n1", { rule: "minimum", least: 0 }, { message: /keys must be a string/ });
   await refused("n1", { rule: "must-exist", keys: "x".repeat(1025) }, { code: "too-large" });
   await refused("n1", { rule: "always", keys: "a" }, { message: /unknown field "keys"/ });
