@@ -44,7 +44,7 @@ export type JobQuery = {
   error?: string | undefined;
   /** Only the jobs with this cause of failure. */
   cause?: string | undefined;
-  /** The most jobs to return: 1 to 10,000. Default: 100. */
+  /** The most jobs to return: 1 to 10,000. Without it, the call returns all jobs, or rejects with `too-large` if there are more than 10,000. */
   limit?: number | undefined;
   /** The number of jobs to skip. It requires `state`. Default: 0. */
   offset?: number | undefined;

@@ -58,6 +58,13 @@ export const QUEUE_CASES: Record<string, Case> = {
     for (const one of seen) t.strictSame(one, data);
   },
 
+  async "a list without a limit has all jobs"(t, { queue }) {
+    for (const _ of [1, 2, 3, 4, 5, 6]) await queue.sendMany(Array.from({ length: 20 }, () => ({ data: null })));
+    t.equal((await queue.list()).length, 120);
+    t.equal((await queue.list({ state: "waiting", offset: 5 })).length, 115);
+    t.equal((await queue.list({ limit: 7 })).length, 7);
+  },
+
   async "a result reaches another process"(t, { queue, remote }) {
     const circular: Record<string, unknown> = {};
     circular.self = circular;

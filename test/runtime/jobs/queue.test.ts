@@ -3,6 +3,8 @@
 import { z } from "zod";
 import { deferred } from "../../../runtime/async/deferred.js";
 import type { Job, LogEntry, Queue } from "../../../runtime/client.js";
+import type { JobReader } from "../../../runtime/jobs/job-store.js";
+import { listJobs } from "../../../runtime/jobs/selection/listing.js";
 import { open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
@@ -107,4 +109,24 @@ t.test("types and mistakes", async (t) => {
   ];
   for (const [call, message] of refused)
     await t.rejects(async () => call(), { code: "invalid", message }, String(message));
+});
+
+t.test("a list without a limit is never cut off", async (t) => {
+  const app = await open({ temporary: true, replicas: 1, aborts: "throw" });
+  t.teardown(() => app.close());
+  const queue = app.queue("many");
+  const refusal = { code: "too-large", message: /more than 10,000 jobs of queue many/ };
+  for (const _ of Array(10)) await queue.sendMany(Array.from({ length: 1000 }, () => ({ data: null })));
+  t.equal((await queue.list()).length, 10_000);
+  const id = await queue.send(null);
+  await t.rejects(queue.list(), refusal);
+  await queue.cancel(id);
+  await t.rejects(queue.list(), refusal, "the limit holds for all states together");
+  const list: JobReader["list"] = async (_queue, _state, { limit }) =>
+    Array.from({ length: Math.ceil(limit * 0.9) }, (_, id) => ({ id: String(id), sentAt: 0 }) as never);
+  await t.rejects(
+    listJobs({ list } as JobReader, "many", { state: "waiting" }),
+    refusal,
+    "a worker takes jobs off the page",
+  );
 });
