@@ -47,8 +47,10 @@ async function answersOf(folder: string, url: string): Promise<unknown> {
       await app.put("k0", { a: 1 }, { checks: [{ key: "k6", is: "equals", value: [1, [2]] }] }),
       await app.update<{ a: number }>("k0", (old) => ({ a: (old?.a ?? 0) + 1 })),
     ];
-    return JSON.stringify(answers, (name, value) => {
-      if (value instanceof Uint8Array) return `bytes ${value}`;
+    return JSON.stringify(answers, function (this: Record<string, unknown>, name, value) {
+      // A Buffer has been through its `toJSON` when it arrives as `value`.
+      const raw = this[name];
+      if (raw instanceof Uint8Array) return `bytes ${[...raw]}`;
       return ["txn", "version", "position", "waited"].includes(name) ? typeof value : value;
     });
   } finally {

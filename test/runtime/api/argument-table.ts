@@ -47,7 +47,7 @@ const key = () => ["k", 1];
 const bytes = () => Buffer.from(BYTES);
 const value = () => ({ list: [{ n: 1 }] });
 const range = () => ({ start: ["k"], end: ["k", 9], limit: 1 });
-const ids = () => ({ start: 1, end: 9, limit: 1 });
+const ids = () => ({ start: "1", end: "9", limit: 1 });
 const checks = () => [
   { key: ["never"], is: "absent" },
   { range: { start: ["never"], end: ["never", 1] }, is: "rangeUnchanged", version: "1.a" },

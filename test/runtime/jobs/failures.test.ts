@@ -94,7 +94,7 @@ const unchangedJobData: Tried = async (t, [shop]) => {
   const worker = shop.work<Payout>(
     "payouts",
     ({ data, attempt }) => {
-      seen.push(`${data.amounts} ${data.bytes}`);
+      seen.push(`${data.amounts} ${[...data.bytes]}`);
       data.amounts.push(1200);
       data.bytes.fill(0);
       if (attempt === 1) throw new Error("the bank is busy");
