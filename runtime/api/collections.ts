@@ -1,7 +1,7 @@
 /** A typed view of the keys that share a prefix: orders, users, stock. */
 
 import type { Aborts, CallResult, WriteResult } from "./aborts.js";
-import type { DelOptions, Key, PutOptions } from "./operations.js";
+import type { DelOptions, Expiry, InitialExpiry, Key, PutOptions } from "./operations.js";
 import type { OptionRules } from "./option-rules.js";
 import type { ReadOptions, ReadResult, ScanPage } from "./reads.js";
 import type { ClearOptions, FunctionOptions } from "./transactions.js";
@@ -36,7 +36,7 @@ export type SchemaIssue = {
 /** A value in a collection, with its id, its full key and the id of the transaction that last wrote it. */
 export type CollectionEntry<T> = { id: CollectionId; key: Key; value: T; version: string };
 
-/** Selects a range of ids in a collection. */
+/** Selects a range of ids in a collection. If the collection's name is a string, the bounds must be strings. */
 export type CollectionQuery = {
   /** The first id (inclusive). Default: the start of the collection. */
   start?: CollectionId | undefined;
@@ -90,19 +90,22 @@ interface ReadingCollection<T> {
 
 /**
  * A typed view of the keys that share a prefix. With a schema, every value is validated when it is written and when it
- * is read, the schema's output is what gets stored, and a mismatch rejects with `invalid`. Without a schema, the type
- * is not checked at run time.
+ * is read, the schema's output is what gets stored, and a mismatch rejects with `invalid`. So does a write whose output
+ * the schema would change or reject at the next read. Without a schema, the type is not checked at run time.
  */
 export interface Collection<T, Input = T, Mode extends Aborts = "throw"> extends ReadingCollection<T> {
   /** Reads one entry. `value` is undefined if it does not exist. */
   get(id: CollectionId, options?: ReadOptions): Promise<ReadResult<T>>;
   /** Sets one entry, in its own transaction. */
   put(id: CollectionId, value: Input, options?: PutOptions): Promise<WriteResult<Mode>>;
-  /** Atomically replaces a value with `change(value)`, and resolves with the new value. `change` may run several times. */
+  /**
+   * Atomically replaces a value with `change(value)`, and resolves with the new value. `change` may run several times. The entry keeps
+   * its expiry, and the stored fields that the schema hides.
+   */
   update(
     id: CollectionId,
     change: (value: T | undefined) => Input | Promise<Input>,
-    options?: FunctionOptions,
+    options?: FunctionOptions & InitialExpiry,
   ): Promise<CallResult<T, Mode>>;
   /** Deletes one entry, in its own transaction. */
   del(id: CollectionId, options?: DelOptions): Promise<WriteResult<Mode>>;
@@ -124,9 +127,13 @@ export interface TransactionCollection<T, Input = T> extends ReadingCollection<T
   /** Reads one entry, including this transaction's own writes. `value` is undefined if it does not exist. */
   get(id: CollectionId): Promise<ReadResult<T>>;
   /** Sets one entry when the transaction commits. The schema must validate synchronously. Otherwise use `update()`. */
-  put(id: CollectionId, value: Input, options?: { ttlMs?: number }): void;
-  /** Replaces a value with `change(value)`, and resolves with the new value. */
-  update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>): Promise<T>;
+  put(id: CollectionId, value: Input, options?: Expiry): void;
+  /** Replaces a value with `change(value)`, and resolves with the new value. The entry keeps its expiry and hidden fields. */
+  update(
+    id: CollectionId,
+    change: (value: T | undefined) => Input | Promise<Input>,
+    options?: InitialExpiry,
+  ): Promise<T>;
   /** Deletes one entry when the transaction commits. */
   del(id: CollectionId): void;
   /** Deletes all entries, or those in a range, and resolves with their number. */

@@ -1,7 +1,7 @@
 /** Files: types and calls. */
 
 import type { Aborts, WriteResult } from "./aborts.js";
-import type { TransactOptions } from "./operations.js";
+import type { Bytes, TransactOptions } from "./operations.js";
 import type { OptionRules } from "./option-rules.js";
 import type { ReadOptions } from "./reads.js";
 
@@ -94,13 +94,13 @@ export type ReadFileOptions = Omit<ReadOptions, "signal"> & { range?: ByteRange 
  * `text()`. Every chunk is verified against its checksum, and reading rejects with `corrupt-data` if no replica has an
  * intact copy.
  */
-export interface FileReading extends FileStat, AsyncIterable<Uint8Array> {
+export interface FileReading extends FileStat, AsyncIterable<Bytes> {
   /** The byte range that is being read. */
   readonly range: { start: number; end: number };
   /** The replica that serves the file. */
   readonly replica: string;
   /** Reads the whole content into memory. */
-  bytes(): Promise<Uint8Array>;
+  bytes(): Promise<Bytes>;
   /** Reads the whole content as UTF-8 text. */
   text(): Promise<string>;
   /** Closes the file without reading it to the end. */

@@ -2,6 +2,7 @@
 
 import type { Aborts, WriteResult } from "./aborts.js";
 import type { FileSource } from "./files.js";
+import type { Bytes } from "./operations.js";
 
 /** The status of an attached folder. */
 export type FolderStatus = {
@@ -54,7 +55,7 @@ export type FolderFileStat = {
  */
 export interface TransactionFolder {
   /** Reads the whole content of a file. Rejects with `not-found` if it does not exist. */
-  read(path: string): Promise<Uint8Array>;
+  read(path: string): Promise<Bytes>;
   /** Returns the metadata of a file. Rejects with `not-found` if it does not exist. */
   stat(path: string): Promise<FolderFileStat>;
   /** Returns whether a file exists. */

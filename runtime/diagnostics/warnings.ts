@@ -7,10 +7,10 @@ import { reportOf } from "../support/thrown-values.js";
 export type WarningCode =
   | "AYES_JOB"
   | "AYES_AFTER_COMMIT"
-  | "AYES_OPTION"
   | "AYES_LOG"
   | "AYES_PARTICIPANT"
   | "AYES_CLIENT"
+  | "AYES_CONSTRAINT"
   | "AYES_REBUILD"
   | "AYES_SCHEMA"
   | "AYES_TRACING";

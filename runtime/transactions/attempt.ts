@@ -53,8 +53,7 @@ import { Draft, PUT_UPDATED } from "./write-set.js";
 /** Reads at one replica: at any, unless it is named. */
 export type Look = (query: SnapshotQuery, replica: string | undefined) => Promise<Snapshot>;
 
-/** The pages of a read with `peeked` go into that list, and the commit does not check them. */
-type Wish = Wanted & { peeked: ScanPage[] | undefined; resolve(): void; reject(error: unknown): void };
+type Wish = Wanted & { resolve(): void; reject(error: unknown): void };
 
 export class Attempt implements Transaction {
   readonly #stagings: Stagings;
@@ -136,15 +135,7 @@ export class Attempt implements Transaction {
 
   collection<T, Input = T>(about: CollectionName | AnyCollection<T, Input>, schema?: Schema<Input, T>) {
     this.#requireOpen();
-    return DraftCollection.of(this, this.#calls, (query) => this.#peek(query), about, schema);
-  }
-
-  async #peek(query: ScanQuery): Promise<KeyPage> {
-    this.#requireOpen();
-    const asked = checkScan({ ...query, values: false });
-    const pages: ScanPage[] = [];
-    await this.#wish({ keys: [], scans: [scanOf(asked)] }, pages);
-    return keyPageOf(this.#draft.overlay(pages[0] as ScanPage, asked));
+    return DraftCollection.of(this, this.#calls, about, schema);
   }
 
   folder(name: string): TransactionFolder {
@@ -381,10 +372,10 @@ export class Attempt implements Transaction {
    * Asks for reads of the same moment together, and otherwise one after the other: each has to include the earlier
    * ones.
    */
-  #wish(wanted: Wanted, peeked?: ScanPage[]): Promise<void> {
+  #wish(wanted: Wanted): Promise<void> {
     if (this.#reads.size + wanted.keys.length + wanted.scans.length > LIMITS.checks) throw readsTooMuch();
     const reading = new Promise<void>((resolve, reject) => {
-      this.#wishes.push({ ...wanted, peeked, resolve, reject });
+      this.#wishes.push({ ...wanted, resolve, reject });
       if (this.#asking) return;
       this.#asking = true;
       queueMicrotask(() => void this.#ask());
@@ -405,8 +396,7 @@ export class Attempt implements Transaction {
       this.#reads.take(wanted, snapshot);
       for (const wish of batch) {
         for (const key of wish.keys) this.#reads.key(key);
-        if (wish.peeked) wish.peeked.push(...wish.scans.flatMap((query) => this.#reads.peek(query) ?? []));
-        else for (const query of wish.scans) this.#reads.page(query);
+        for (const query of wish.scans) this.#reads.page(query);
         wish.resolve();
       }
     } catch (error) {

@@ -2,6 +2,7 @@
 
 import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type { Constraining } from "../api/cluster/constraints.js";
+import { warnOnce } from "../diagnostics/warnings.js";
 import type { ClusterAdmin, ClusterEngine } from "../engines/engine.js";
 import { EngineStore, type StoreOptions } from "./store.js";
 
@@ -30,7 +31,11 @@ export class ClusterStore extends EngineStore implements ReturningCluster {
   }
 
   readonly constraints: ReturningCluster["constraints"] = () => this.#constraints.constraints();
-  readonly constrain: ReturningCluster["constrain"] = (...args) => this.#constraints.constrain(...args);
+  readonly constrain: ReturningCluster["constrain"] = async (...args) => {
+    const result = await this.#constraints.constrain(...args);
+    if (result.warning !== undefined) warnOnce("AYES_CONSTRAINT", result.warning);
+    return result;
+  };
   readonly unconstrain: ReturningCluster["unconstrain"] = (...args) => this.#constraints.unconstrain(...args);
   readonly backup: ReturningCluster["backup"] = () => this.#admin.backup();
   readonly compact: ReturningCluster["compact"] = (...args) => this.#admin.compact(...args);

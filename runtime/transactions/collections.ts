@@ -1,214 +1,58 @@
-/** Collections: ids in place of keys, and values of one type, which a schema can check. */
-
-import { isDeepStrictEqual } from "node:util";
-import { afterKey, compareKeys } from "../../actors/data/key-order.js";
 import type { ReturningCluster } from "../api/cluster/cluster.js";
-import {
-  type AnyCollection,
-  COLLECTION_QUERY_RULES,
-  type Collection,
-  type CollectionEntry,
-  type CollectionEvent,
-  type CollectionId,
-  type CollectionName,
-  type CollectionPage,
-  type CollectionQuery,
-  type CollectionWatch,
-  type Schema,
-  type SchemaAnswer,
-  type TransactionCollection,
+import type {
+  AnyCollection,
+  Collection,
+  CollectionEntry,
+  CollectionEvent,
+  CollectionId,
+  CollectionName,
+  CollectionPage,
+  CollectionQuery,
+  CollectionWatch,
+  Schema,
+  TransactionCollection,
 } from "../api/collections.js";
-import { AyesError } from "../api/errors.js";
-import { DEFAULT_ENTRIES } from "../api/limits.js";
-import type { DelOptions, Key, PutOptions, Result, Value } from "../api/operations.js";
-import type { Entry, ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
-import type { ClearOptions, FunctionOptions, Transaction } from "../api/transactions.js";
+import type { DelOptions, Expiry, InitialExpiry, Key, PutOptions, Result, Value } from "../api/operations.js";
+import type { ReadOptions, ReadResult } from "../api/reads.js";
+import type { ClearOptions, FunctionOptions, FunctionResult, Transaction } from "../api/transactions.js";
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
-import { facadeOf, handled } from "../async/handled-promises.js";
-import { decodeValue, encodeValue } from "../encoding/values.js";
+import { facadeOf } from "../async/handled-promises.js";
 import { copyOfArgument } from "../support/copied-arguments.js";
-import { describe } from "../support/json-shape.js";
-import { tryOr } from "../support/thrown-values.js";
+import { compact } from "../support/defined-properties.js";
 import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkCollectionClear } from "../validation/deletions.js";
-import { checkKey } from "../validation/keys.js";
 import { requireOptions } from "../validation/options.js";
-import { checkSchema, parsedBy } from "../validation/schemas.js";
-import { requireObject } from "../validation/transactions.js";
-import { type Clearing, clear, clearIn, type Peek, type Selection } from "./clear.js";
-import { numericSelection } from "./numeric-bounds.js";
+import { type Clearing, clear, clearIn } from "./clear.js";
+import { type Change, Layout } from "./collection-layout.js";
 import { PendingCalls } from "./pending-calls.js";
 import { entriesOf, widerScan } from "./scans.js";
-
-/** The key after all that begin with `name/`. */
-const AFTER_SLASH = "0";
-
-/** Where the values of a collection stand, and what they must be. */
-class Layout<T, Input> {
-  readonly #name: string | readonly (string | number | boolean)[];
-  readonly #schema: Schema<Input, T> | undefined;
-
-  constructor(name: unknown, schema?: unknown) {
-    const parts = Array.isArray(name) ? [...name] : undefined;
-    const last = parts ? parts.at(-1) : name;
-    if (typeof last !== "string" || last === "") {
-      throw new AyesError(
-        "invalid",
-        `the name of a collection must be a non-empty string, or an array that ends with one, not ${describe(name)}`,
-      );
-    }
-    this.#name = parts ?? last.replace(/\/$/, "");
-    checkKey(this.#name);
-    this.#schema = checkSchema(schema);
-  }
-
-  key(id: CollectionId): Key {
-    if (!Number.isFinite(id) && (typeof id !== "string" || id === "")) {
-      throw new AyesError("invalid", `an id must be a number or a non-empty string, not ${describe(id)}`);
-    }
-    return typeof this.#name === "string" ? `${this.#name}/${id}` : [...this.#name, id];
-  }
-
-  get prefix(): Key {
-    return typeof this.#name === "string" ? `${this.#name}/` : this.#name;
-  }
-
-  /** Keys below another id have a longer list of parts, and belong to another collection. */
-  idOf(key: Key): CollectionId | undefined {
-    if (typeof key === "string") return key.slice(this.prefix.length) || undefined;
-    const id = key.length === this.#name.length + 1 ? key.at(-1) : undefined;
-    return typeof id === "boolean" ? undefined : id;
-  }
-
-  readonly has = (key: Key): boolean => this.idOf(key) !== undefined;
-
-  selection(query: CollectionQuery): Selection {
-    return (typeof this.#name === "string" && numericSelection(this.#name, query)) || { has: this.has };
-  }
-
-  /** No query leaves the collection, so one that comes from a client can be passed on. */
-  range({ start, end, after, limit, reverse }: CollectionQuery): ScanQuery {
-    const how = { limit, reverse };
-    if (start === undefined && end === undefined && after === undefined) return { prefix: this.prefix, ...how };
-    const bounds = {
-      start: checkKey(this.#start(start)),
-      end: checkKey(end === undefined ? this.#end : this.key(end)),
-    };
-    const last = after === undefined ? undefined : checkKey(this.key(after));
-    if (last !== undefined && reverse && compareKeys(last, bounds.end) < 0) bounds.end = last;
-    if (last !== undefined && !reverse && compareKeys(last, bounds.start) >= 0) bounds.start = afterKey(last);
-    return { ...bounds, ...how };
-  }
-
-  #start(id: CollectionId | undefined): Key {
-    return id === undefined ? this.prefix : this.key(id);
-  }
-
-  /** First key behind the collection: its ranges end before it. */
-  get #end(): Key {
-    if (typeof this.#name === "string") return `${this.#name}${AFTER_SLASH}`;
-    return [...this.#name.slice(0, -1), `${this.#name.at(-1)}\0`];
-  }
-
-  /** Validates a value, and resolves with what the schema makes of it. Rejects with `invalid`. */
-  async fit(value: unknown, key: Key): Promise<T> {
-    return this.#accept(await this.#schema?.["~standard"].validate(value), value, key);
-  }
-
-  /** Like `fit`, but returns a promise only if the schema is asynchronous. */
-  fitSoon(value: unknown, key: Key): { value: T } | Promise<T> {
-    const answer = this.#schema?.["~standard"].validate(value);
-    if (!answer || !("then" in answer)) return { value: this.#accept(answer, value, key) };
-    return handled(this.#fitLater(answer, value, key));
-  }
-
-  /** If the caller has changed the value meanwhile, the answer may contain that change. The original value is then validated again. */
-  async #fitLater(answer: PromiseLike<SchemaAnswer<T>>, value: unknown, key: Key): Promise<T> {
-    const encoded = () => tryOr(undefined, () => encodeValue(value));
-    const original = encoded();
-    const later = await answer;
-    if (original === undefined || isDeepStrictEqual(original, encoded())) return this.#accept(later, value, key);
-    return this.fit(decodeValue(original), key);
-  }
-
-  fitAtOnce(value: unknown, key: Key): T {
-    const answer = this.#schema?.["~standard"].validate(value);
-    if (answer instanceof Promise) {
-      answer.catch(() => {});
-      throw new AyesError(
-        "invalid",
-        "the schema validates asynchronously, but `put` is synchronous inside a transaction. Use `update` instead",
-      );
-    }
-    return this.#accept(answer, value, key);
-  }
-
-  #accept(answer: SchemaAnswer<T> | undefined, value: unknown, key: Key): T {
-    return answer === undefined ? (value as T) : parsedBy(answer, () => `the value of ${JSON.stringify(key)}`);
-  }
-
-  async read({ value, ...result }: ReadResult): Promise<ReadResult<T>> {
-    return { ...result, value: value === undefined ? undefined : await this.fit(value, result.key) };
-  }
-
-  /** The first page of a query that has entries. A page of longer keys, which are of other collections, has none. */
-  async page(
-    query: CollectionQuery,
-    scan: (range: ScanQuery) => Promise<ScanPage>,
-    following: (range: ScanQuery, page: ScanPage) => ScanQuery = (_range, { next }) => next as ScanQuery,
-  ): Promise<CollectionPage<T>> {
-    requireOptions("collection.scan", query, COLLECTION_QUERY_RULES);
-    const { limit = DEFAULT_ENTRIES } = query ?? requireObject(query, "the query");
-    let range = this.range(query);
-    let page = await scan(range);
-    while (page.next && !page.entries.some(({ key }) => this.has(key))) {
-      range = following(range, page);
-      page = await scan(range);
-    }
-    const { next, ...about } = page;
-    const own = page.entries.filter(({ key }) => this.has(key));
-    const entries = await this.#entries(own.slice(0, limit));
-    const last = next || own.length > limit ? entries.at(-1) : undefined;
-    return { ...about, entries, ...(last && { next: { ...query, after: last.id } }) };
-  }
-
-  #entries(entries: readonly Entry[]): Promise<CollectionEntry<T>[]> {
-    const fitting = entries.flatMap(({ key, ...entry }) => {
-      const id = this.idOf(key);
-      return id === undefined ? [] : [this.fit(entry.value, key).then((value) => ({ ...entry, id, key, value }))];
-    });
-    return Promise.all(fitting);
-  }
-
-  async event({ changes, ...event }: WatchEvent): Promise<CollectionEvent<T>> {
-    const fitting = changes.flatMap(({ key, value }) => {
-      const id = this.idOf(key);
-      if (id === undefined) return [];
-      return [
-        Promise.resolve(value === undefined ? undefined : this.fit(value, key)).then((value) => ({ id, key, value })),
-      ];
-    });
-    return { ...event, changes: await Promise.all(fitting) };
-  }
-}
+import { putUpdated } from "./write-set.js";
 
 /** Calls of the cluster that a collection uses. */
-type Ground = Pick<ReturningCluster, "get" | "put" | "del" | "scan" | "watch" | "transaction">;
+type Ground = Pick<ReturningCluster, "get" | "put" | "del" | "scan" | "watch">;
 
-/** Like `put`, for a value that is still being validated. The write keeps its place among the writes of its key. */
-type PutLater = (key: Key, value: Promise<Value>, options?: PutOptions) => Promise<Result>;
+/** The writes that a store offers only to its collections. */
+export type CollectionWrites = {
+  /** Like `put`, for a value that is still being validated. The write keeps its place among the writes of its key. */
+  putLater(key: Key, value: Promise<Value>, options?: PutOptions): Promise<Result>;
+  /** Runs the transaction function of an update of this key. */
+  update<T>(
+    key: Key,
+    work: (t: Transaction, ttlMs: number | undefined) => Promise<T>,
+    options?: FunctionOptions & InitialExpiry,
+  ): Promise<FunctionResult<T>>;
+  clearing: Clearing;
+};
 
 /** A collection of a cluster, whose calls answer or throw as those of the cluster do. */
 export class ClusterCollection<T, Input = T> implements Collection<T, Input, "return"> {
   readonly #ground: Ground;
-  readonly #putLater: PutLater;
-  readonly #clearing: Clearing;
+  readonly #writes: CollectionWrites;
   readonly layout: Layout<T, Input>;
 
-  constructor(ground: Ground, putLater: PutLater, clearing: Clearing, name: CollectionName, schema?: Schema<Input, T>) {
+  constructor(ground: Ground, writes: CollectionWrites, name: CollectionName, schema?: Schema<Input, T>) {
     this.#ground = ground;
-    this.#putLater = putLater;
-    this.#clearing = clearing;
+    this.#writes = writes;
     this.layout = new Layout(name, schema);
   }
 
@@ -223,12 +67,16 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input, "re
   async put(id: CollectionId, value: Input, options?: PutOptions) {
     const key = this.key(id);
     const fitting = this.layout.fitSoon(value, key);
-    if (fitting instanceof Promise) return this.#putLater(key, fitting as Promise<Value>, options);
+    if (fitting instanceof Promise) return this.#writes.putLater(key, fitting as Promise<Value>, options);
     return this.#ground.put(key, fitting.value as Value, options);
   }
 
-  async update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>, options?: FunctionOptions) {
-    return this.#ground.transaction((t) => new DraftCollection(t, this.layout).update(id, change), options);
+  async update(id: CollectionId, change: Change<T, Input>, options?: FunctionOptions & InitialExpiry) {
+    return this.#writes.update(
+      this.key(id),
+      (t, ttlMs) => new DraftCollection(t, this.layout).update(id, change, compact({ ttlMs })),
+      options,
+    );
   }
 
   async del(id: CollectionId, options?: DelOptions) {
@@ -237,7 +85,7 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input, "re
 
   async clear(query: CollectionQuery = {}, options?: ClearOptions) {
     const { layout } = this;
-    return clear(this.#clearing, layout.range(checkCollectionClear(query)), options, layout.selection(query));
+    return clear(this.#writes.clearing, layout.range(checkCollectionClear(query)), options, layout.has);
   }
 
   async scan(query: CollectionQuery = {}, options?: ReadOptions): Promise<CollectionPage<T>> {
@@ -272,25 +120,22 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   readonly #t: Writing;
   readonly #layout: Layout<T, Input>;
   readonly #calls: PendingCalls;
-  readonly #peek: Peek | undefined;
 
-  constructor(t: Writing, layout: Layout<T, Input>, calls = new PendingCalls(), peek?: Peek) {
+  constructor(t: Writing, layout: Layout<T, Input>, calls = new PendingCalls()) {
     this.#t = t;
     this.#layout = layout;
     this.#calls = calls;
-    this.#peek = peek;
   }
 
   /** Takes the name and schema from a collection that the program has, or as they are given. */
   static of<T, Input>(
     t: Transaction,
     calls: PendingCalls,
-    peek: Peek,
     about: CollectionName | AnyCollection<T, Input>,
     schema?: Schema<Input, T>,
   ) {
     const layout = about instanceof ClusterCollection ? about.layout : new Layout<T, Input>(about, schema);
-    return withCheckedCalls("t.collection()", new DraftCollection(t, layout, calls, peek));
+    return withCheckedCalls("t.collection()", new DraftCollection(t, layout, calls));
   }
 
   key(id: CollectionId): Key {
@@ -305,21 +150,20 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
     return this.#layout.read(await this.#t.get(this.key(id)));
   }
 
-  put(id: CollectionId, value: Input, options?: { ttlMs?: number }): void {
+  put(id: CollectionId, value: Input, options?: Expiry): void {
     const key = this.key(id);
     this.#t.put(key, this.#layout.fitAtOnce(value, key) as Value, options);
   }
 
-  update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>, options?: unknown): Promise<T> {
-    requireOptions("t.collection().update", options, {});
-    return this.#calls.write("update", this.#update(id, change));
+  update(id: CollectionId, change: Change<T, Input>, options?: InitialExpiry): Promise<T> {
+    requireOptions("t.collection().update", options, { ttlMs: "checked" });
+    return this.#calls.write("update", this.#update(id, change, options?.ttlMs));
   }
 
-  async #update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>): Promise<T> {
+  async #update(id: CollectionId, change: Change<T, Input>, ttlMs: number | undefined): Promise<T> {
     const key = this.key(id);
-    const { value } = await this.get(id);
-    const changed = await this.#layout.fit(await change(value), key);
-    this.#t.put(key, changed as Value);
+    const { changed, written } = await this.#layout.update(await this.#t.get(key), change);
+    putUpdated(this.#t, key, written, ttlMs);
     return changed;
   }
 
@@ -329,7 +173,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
 
   clear(query: CollectionQuery = {}, options?: unknown): Promise<number> {
     const range = this.#layout.range(checkCollectionClear(query));
-    return this.#calls.write("clear", clearIn(this.#t, range, options, this.#layout.selection(query), this.#peek));
+    return this.#calls.write("clear", clearIn(this.#t, range, options, this.#layout.has));
   }
 
   scan(query: CollectionQuery = {}): Promise<CollectionPage<T>> {

@@ -42,7 +42,7 @@ export class Answers {
     options: FunctionOptions,
     callOf: () => FunctionCall,
   ): Promise<FunctionResult<T>> {
-    requireRecord("transaction, update or clear", options);
+    requireRecord("transaction or update", options);
     const { id: asked, keepMs, ...rest } = Object(options) as FunctionOptions;
     if (asked === undefined && keepMs !== undefined) {
       throw new AyesError(

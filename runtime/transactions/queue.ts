@@ -10,7 +10,6 @@ import { requireOutside } from "../async/nesting.js";
 import { withoutTags } from "../encoding/payloads.js";
 import { BulkRun } from "../jobs/bulk-actions.js";
 import { infosOf } from "../jobs/inspection.js";
-import { WAITING_KINDS } from "../jobs/job-store.js";
 import type { Jobs } from "../jobs/jobs.js";
 import { isPaused, pause, resume } from "../jobs/pausing.js";
 import { DAY_MS, DEFAULT_RESULT_MS } from "../jobs/policy.js";
@@ -27,12 +26,10 @@ import {
   checkSchedule,
   checkScheduleName,
   checkWork,
-  JOB_STATES,
   requireNoOptions,
   requireValidData,
 } from "../jobs/validation.js";
 import { isSynchronous } from "../participants/database/application-transaction.js";
-import { requireNoBareFilter } from "../validation/deletions.js";
 import { checkMs } from "../validation/numbers.js";
 import { requireRecord } from "../validation/options.js";
 import { checkSchema } from "../validation/schemas.js";
@@ -159,7 +156,6 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
 
   async #changeAll(action: BulkAction, filter: unknown, options: unknown): Promise<number> {
     requireNoOptions(`${action}All`, options);
-    requireNoBareFilter(`queue.${action}All`, options, [...JOB_STATES, ...WAITING_KINDS]);
     requireRecord(`queue.${action}All`, options);
     requireOutside();
     const bulk = new BulkRun(this.#jobs, this.name, action, filter);
@@ -186,7 +182,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
 
   async schedule(pattern: string, options?: unknown): Promise<FunctionResult<Date>> {
     const request = checkSchedule(this.name, pattern, options);
-    await requireValidData(this, request.data);
+    await requireValidData(this, withoutTags(request.data));
     // The cron library is loaded when it is needed.
     const { schedule } = await import("../jobs/schedule.js");
     return this.#jobs.keys.transaction((t) => schedule(t, request));

@@ -46,12 +46,6 @@ export class Reads {
     return this.#pages.get(name)?.page;
   }
 
-  /** Like `page`, but the page does not count as read. */
-  peek(query: SnapshotScan): ScanPage | undefined {
-    const name = JSON.stringify(query);
-    return this.#ahead.pages.get(name) ?? this.#pages.get(name)?.page;
-  }
-
   /** Drops reads in advance: the next call is of another moment. */
   forgetAhead(): void {
     this.#ahead = { keys: new Map(), pages: new Map() };

@@ -58,7 +58,7 @@ import { requireRecord } from "../validation/options.js";
 import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
 import { type Clearing, clear } from "./clear.js";
-import { ClusterCollection } from "./collections.js";
+import { ClusterCollection, type CollectionWrites } from "./collections.js";
 import { KeyedWrites } from "./contention/keyed-writes.js";
 import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
@@ -266,17 +266,25 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
     given?: FunctionOptions & InitialExpiry,
   ): Promise<FunctionResult<New>> {
-    const { ttlMs, ...rest } = given ?? {};
-    const options = ttlMs === undefined ? given : rest;
-    const work: TransactionFunction<New> = async (t) => {
-      const { value } = await t.get<Old>(key);
-      const changed = await change(value);
+    const work = async (t: Transaction, ttlMs: number | undefined): Promise<New> => {
+      const changed = await change((await t.get<Old>(key)).value);
       putUpdated(t, key, changed, ttlMs);
       return changed as New;
     };
-    const call = (): FunctionCall => ({ call: fingerprint([{ op: "put", key: checkKey(key), value: "" }], []) });
-    return this.#answers.run((once, how) => runFunction(this.#parts, once, how, key), work, options, call);
+    return this.#update(key, work, given);
   }
+
+  readonly #update: CollectionWrites["update"] = (key, work, given) => {
+    const { ttlMs, ...rest } = given ?? {};
+    const options = ttlMs === undefined ? given : rest;
+    const call = (): FunctionCall => ({ call: fingerprint([{ op: "put", key: checkKey(key), value: "" }], []) });
+    return this.#answers.run(
+      (once, how) => runFunction(this.#parts, once, how, key),
+      (t) => work(t, ttlMs),
+      options,
+      call,
+    );
+  };
 
   queue<T, Input = T, Returned = unknown>(
     name: string,
@@ -316,7 +324,8 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   }
 
   collection<T, Input = T>(name: CollectionName, schema?: Schema<Input, T>): Collection<T, Input, "return"> {
-    return new ClusterCollection(this, (...put) => this.#putLater(...put), this.#clearing, name, schema);
+    const writes = { putLater: this.#putLater.bind(this), update: this.#update, clearing: this.#clearing };
+    return new ClusterCollection(this, writes, name, schema);
   }
 
   async #putLater(key: Key, value: Promise<Value>, given: PutOptions = {}): Promise<Result> {

@@ -20,7 +20,7 @@ const FORMS: Readonly<Record<string, string>> = {
     scan(query, options) scanAll(query) watch(options)`,
   queue: `send(data, options) trySend(data, options) sendMany(jobs, options) work(handler, options) drain(handler, options) pause()
     resume() isPaused() get(id) list(query) counts() result(id, options) retry(id, options) notify(id, name, value, options)
-    schedule(pattern, options) schedules() unschedule(options)`,
+    schedule(pattern, options) schedules() unschedule(options) retryAll(…) runAll(…) cancelAll(…) removeAll(…)`,
   files: `write(path, source, options) read(path, options) stat(path, options) list(query, options) listAll(query, options)
     delete(path, options) copy(source, target, options) rename(source, target, options) stage(source, options) release(content)`,
   uploads: `write(keyOf, source, options) reserve(keyOf, options) keep(key, options) delete(key, options) discard(key) sweep()
@@ -81,7 +81,7 @@ export function withCheckedCalls<Owner extends object>(handle: string, owner: Ow
 
 /** Leaves out what the caller of a callback adds: the index of an iteration, or the event for which `close` is a listener. */
 function meantArguments({ name, count }: Form, given: unknown[], call: Method): unknown[] {
-  if (given.length > count && tryOr(false, () => isIteration(given)))
+  if ((given.length > count || count === Number.POSITIVE_INFINITY) && tryOr(false, () => isIteration(given)))
     return given.slice(0, isMap(given.at(-1)) ? -1 : -2);
   if (name === "del" && typeof given[1] === "number" && isCallback(call)) return given.slice(0, 1);
   return name === "close" && given[0] && isCallback(call) ? [{ deadlineMs: Object(given[0]).deadlineMs }] : given;

@@ -36,6 +36,10 @@ export const EXPIRY_RULES: Record<string, Tried> = {
       "an addition next to a check of a range": () =>
         other.transaction((tx) => tx.scan({ prefix: "kept/" }).then(() => tx.add(key, 1, { ttlMs }))),
       update: () => other.update(key, next),
+      "a collection's update": () => other.collection<number>("kept").update(1, next),
+      "t.collection().update with ttlMs": () =>
+        other.transaction((tx) => tx.collection<number>("kept").update(1, next, { ttlMs })),
+      "a collection's update with ttlMs": () => other.collection<number>("kept").update(1, next, { ttlMs }),
       "update with ttlMs": () => other.update(key, next, { ttlMs }),
     };
     for (const expiry of [{ expiresAt }, {}]) {

@@ -47,11 +47,42 @@ rule("keys without a limit returns all of them", async (t, [shop]) => {
   await shop.clear({ prefix: "listed/" });
 });
 
+rule("bytes come back as a Buffer with memory of its own", async (t, [shop, other]) => {
+  const bytes = new Uint8Array([0, 255, 10]);
+  const found: unknown[] = [];
+  const take = ([plain, nested]: readonly { value: unknown }[]): void =>
+    void found.push(plain?.value, Object(nested?.value).bytes);
+  const keys = ["own/a", "own/b"];
+  const watches = [other.watch({ prefix: "own/" }), other.watch({ prefix: "own/" })];
+  await Promise.all(watches.map(({ started }) => started));
+  await shop.transaction(async (tx) => {
+    tx.put("own/a", bytes);
+    tx.put("own/b", { bytes });
+    take(await Promise.all(keys.map((key) => tx.get(key))));
+  });
+  for (const watch of watches) {
+    take((await watch.next()).value.changes);
+    await watch.return();
+  }
+  take((await other.scan({ prefix: "own/" })).entries);
+  await other.transaction(async (tx) => {
+    for (const _ of keys) take(await Promise.all(keys.map((key) => tx.get(key))));
+  });
+  await shop.files.write("own", bytes);
+  found.push(await (await other.files.read("own")).bytes());
+  for await (const piece of await other.files.read("own")) found.push(piece);
+  for (const one of found) t.strictSame(one, Buffer.from(bytes));
+  const memories = (found as Buffer[]).map(({ buffer }) => buffer);
+  t.strictSame(new Set(memories.map(({ byteLength }) => byteLength)), new Set([bytes.length]));
+  t.equal(new Set(memories).size, found.length);
+  await shop.files.delete("own");
+});
+
 rule("values, versions and checks", async (t, [shop, other]) => {
   const { txn, outcome } = await shop.put(["a", 1], { b: [1, null] });
   t.equal(outcome, "committed");
   t.match(await other.get(["a", 1]), { key: ["a", 1], value: { b: [1, null] }, version: txn });
-  const bytes = new Uint8Array([0, 255, 10]);
+  const bytes = Buffer.from([0, 255, 10]);
   await shop.put("bytes", bytes);
   t.same((await other.get("bytes")).value, bytes);
   const mixed = { image: bytes, sizes: [{ small: bytes.subarray(1) }] };
@@ -278,6 +309,8 @@ rule("transaction, update and del with existed do not take each other's id for t
     "transaction without a result": (store, id) => store.transaction(() => undefined, { id }),
     "update a": (store, id) => store.update("mixed/a", () => true, { id }),
     "update b": (store, id) => store.update("mixed/b", () => true, { id }),
+    "update c": (store, id) => store.collection("mixed").update("c", () => true, { id }),
+    "update d": (store, id) => store.collection("mixed").update("d", () => true, { id }),
     "del a": (store, id) => store.del("mixed/a", { id, existed: true }),
     "del b": (store, id) => store.del("mixed/b", { id, existed: true }),
   };

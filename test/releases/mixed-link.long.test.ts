@@ -32,7 +32,8 @@ async function answersOf(folder: string, url: string): Promise<unknown> {
   const app = await generous(library.connect)(url);
   const codeOf = (error: Ayes.AyesError) => error.code;
   try {
-    await app.clear({ prefix: "" });
+    // Every release accepts this range, which has all keys.
+    await app.clear({ start: "", end: "\u{10ffff}" });
     const keys = Array.from({ length: 40 }, (_, index) => (index % 2 === 0 ? `k${index}` : ["k", index]));
     const answers = [
       await Promise.all(keys.map((key, index) => app.put(key, VALUES[index % VALUES.length] ?? null))),
@@ -46,8 +47,10 @@ async function answersOf(folder: string, url: string): Promise<unknown> {
       await app.put("k0", { a: 1 }, { checks: [{ key: "k6", is: "equals", value: [1, [2]] }] }),
       await app.update<{ a: number }>("k0", (old) => ({ a: (old?.a ?? 0) + 1 })),
     ];
-    return JSON.stringify(answers, (name, value) => {
-      if (value instanceof Uint8Array) return `bytes ${value}`;
+    return JSON.stringify(answers, function (this: Record<string, unknown>, name, value) {
+      // A Buffer has been through its `toJSON` when it arrives as `value`.
+      const raw = this[name];
+      if (raw instanceof Uint8Array) return `bytes ${[...raw]}`;
       return ["txn", "version", "position", "waited"].includes(name) ? typeof value : value;
     });
   } finally {

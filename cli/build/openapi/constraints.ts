@@ -6,6 +6,7 @@ import { LIMITS } from "../../../runtime/api/limits.js";
 import { inUnits } from "../../../runtime/support/text.js";
 import {
   BAD,
+  Committed,
   Deadline,
   DOWN,
   json,
@@ -41,6 +42,9 @@ const Constraint = z
       .partial().shape,
   )
   .openapi("Constraint");
+const Constrained = Committed.extend({
+  warning: z.string().optional().describe("Names array keys that the constraint does not cover."),
+});
 const Constraints = z.object({ constraints: z.array(Constraint) });
 const Kinds = z
   .string()
@@ -55,7 +59,13 @@ export const constraintOperations: Operations = {
   putConstraint: {
     summary: "Add or change the constraints on a key prefix",
     request: { query: Change, body: json(Constraint, "The prefix and at least one rule.") },
-    responses: { ...WRITTEN, ...BAD, ...LARGE },
+    responses: {
+      ...WRITTEN,
+      200: json(Constrained, "Committed and durable on every replica."),
+      ...BAD,
+      Committed,
+      ...LARGE,
+    },
   },
   deleteConstraint: {
     summary: "Remove constraints from a key prefix",

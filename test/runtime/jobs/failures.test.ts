@@ -94,14 +94,14 @@ const unchangedJobData: Tried = async (t, [shop]) => {
   const worker = shop.work<Payout>(
     "payouts",
     ({ data, attempt }) => {
-      seen.push(`${data.amounts} ${data.bytes}`);
+      seen.push(`${data.amounts} ${[...data.bytes]}`);
       data.amounts.push(1200);
       data.bytes.fill(0);
       if (attempt === 1) throw new Error("the bank is busy");
     },
     { backoffMs: 0 },
   );
-  await shop.send("payouts", { amounts: [12], bytes: new Uint8Array([7]) });
+  await shop.send("payouts", { amounts: [12], bytes: Buffer.from([7]) });
   await until("the job is retried", () => seen.length === 2);
   await worker.close();
   t.same(seen, ["12 7", "12 7"]);

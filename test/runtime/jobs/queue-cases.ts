@@ -45,14 +45,40 @@ export const QUEUE_CASES: Record<string, Case> = {
     await t.rejects(worker.close({ timeout: 100 } as object), { message: /close: unknown option .*deadlineMs/ });
   },
 
+  async "JSON that looks like a tag stays JSON in data, schedules, steps, events and results"(t, { queue, remote }) {
+    const json = [{ "ayes:bigint": "7" }, { "ayes:bytes": "AQ==" }, { "ayes:undefined": "" }];
+    const [data, result] = [{ json, real: 7n as never }, { "ayes:unstorable": "no" }];
+    const seen: unknown[] = [];
+    await queue.send(data, { id: "a" });
+    await queue.notify("a", "event", data);
+    t.strictSame((await remote.get("a"))?.data, data);
+    await queue.schedule("* * * * * *", { data });
+    await using _ = remote.work(async (job) => {
+      seen.push(job.data);
+      if (job.id === "a") seen.push(await job.step("step", () => data), await job.waitFor("event"));
+      return result;
+    });
+    t.strictSame(await queue.result("a"), result);
+    await until("the schedule has sent a job", () => seen.length > 3);
+    await queue.unschedule();
+    for (const one of seen) t.strictSame(one, data);
+  },
+
+  async "a list without a limit has all jobs"(t, { queue }) {
+    for (const _ of [1, 2, 3, 4, 5, 6]) await queue.sendMany(Array.from({ length: 20 }, () => ({ data: null })));
+    t.equal((await queue.list()).length, 120);
+    t.equal((await queue.list({ state: "waiting", offset: 5 })).length, 115);
+    t.equal((await queue.list({ limit: 7 })).length, 7);
+  },
+
   async "a result reaches another process"(t, { queue, remote }) {
     const circular: Record<string, unknown> = {};
     circular.self = circular;
-    const results = { plain: { sum: 3 }, bytes: new Uint8Array([1]), null: null, none: undefined, circular };
+    const results = { plain: { sum: 3 }, bytes: Buffer.from([1]), null: null, none: undefined, circular };
     for (const id of Object.keys(results)) await queue.send(null, { id });
     const waiting = Promise.all(Object.keys(results).map((id) => queue.result(id)));
     await using _ = remote.work(({ id }) => results[id as keyof typeof results]);
-    t.strictSame(await waiting, [{ sum: 3 }, new Uint8Array([1]), null, undefined, undefined]);
+    t.strictSame(await waiting, [{ sum: 3 }, Buffer.from([1]), null, undefined, undefined]);
     t.match(await queue.get("plain"), {
       state: "done",
       attempt: 1,

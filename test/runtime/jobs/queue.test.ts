@@ -108,3 +108,16 @@ t.test("types and mistakes", async (t) => {
   for (const [call, message] of refused)
     await t.rejects(async () => call(), { code: "invalid", message }, String(message));
 });
+
+t.test("a list without a limit is never cut off", async (t) => {
+  const app = await open({ temporary: true, replicas: 1, aborts: "throw" });
+  t.teardown(() => app.close());
+  const queue = app.queue("many");
+  const refusal = { code: "too-large", message: /more than 10,000 jobs of queue many/ };
+  for (const _ of Array(10)) await queue.sendMany(Array.from({ length: 1000 }, () => ({ data: null })));
+  t.equal((await queue.list()).length, 10_000);
+  const id = await queue.send(null);
+  await t.rejects(queue.list(), refusal);
+  await queue.cancel(id);
+  await t.rejects(queue.list(), refusal, "the limit holds for all states together");
+});

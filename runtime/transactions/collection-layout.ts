@@ -1,0 +1,244 @@
+/** Maps the ids of a collection to keys, and applies its schema to the values that are written and read. */
+
+import { isDeepStrictEqual } from "node:util";
+import { afterKey, compareKeys } from "../../actors/data/key-order.js";
+import { sameValue } from "../../actors/data/value.js";
+import type { Value as CoreValue } from "../../actors/transaction.js";
+import {
+  COLLECTION_QUERY_RULES,
+  type CollectionEntry,
+  type CollectionEvent,
+  type CollectionId,
+  type CollectionPage,
+  type CollectionQuery,
+  type Schema,
+  type SchemaAnswer,
+} from "../api/collections.js";
+import { AyesError } from "../api/errors.js";
+import { DEFAULT_ENTRIES } from "../api/limits.js";
+import type { Key } from "../api/operations.js";
+import type { Entry, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
+import type { WatchEvent } from "../api/watches.js";
+import { handled } from "../async/handled-promises.js";
+import { copyOf, decodeValue, encodeValue } from "../encoding/values.js";
+import { describe } from "../support/json-shape.js";
+import { tryOr } from "../support/thrown-values.js";
+import { checkKey } from "../validation/keys.js";
+import { requireOptions } from "../validation/options.js";
+import { checkSchema, parsedBy } from "../validation/schemas.js";
+import { requireObject } from "../validation/transactions.js";
+import { withHiddenFields } from "./hidden-fields.js";
+
+/** The key after all that begin with `name/`. */
+const AFTER_SLASH = "0";
+
+export type Change<T, Input> = (value: T | undefined) => Input | Promise<Input>;
+
+/** Where the values of a collection stand, and what they must be. */
+export class Layout<T, Input> {
+  readonly #name: string | readonly (string | number | boolean)[];
+  readonly #schema: Schema<Input, T> | undefined;
+
+  constructor(name: unknown, schema?: unknown) {
+    const parts = Array.isArray(name) ? [...name] : undefined;
+    const last = parts ? parts.at(-1) : name;
+    if (typeof last !== "string" || last === "") {
+      throw new AyesError(
+        "invalid",
+        `the name of a collection must be a non-empty string, or an array that ends with one, not ${describe(name)}`,
+      );
+    }
+    this.#name = parts ?? last.replace(/\/$/, "");
+    checkKey(this.#name);
+    this.#schema = checkSchema(schema);
+  }
+
+  key(id: CollectionId): Key {
+    if (!Number.isFinite(id) && (typeof id !== "string" || id === "")) {
+      throw new AyesError("invalid", `an id must be a number or a non-empty string, not ${describe(id)}`);
+    }
+    return typeof this.#name === "string" ? `${this.#name}/${id}` : [...this.#name, id];
+  }
+
+  get prefix(): Key {
+    return typeof this.#name === "string" ? `${this.#name}/` : this.#name;
+  }
+
+  /** Keys below another id have a longer list of parts, and belong to another collection. */
+  idOf(key: Key): CollectionId | undefined {
+    if (typeof key === "string") return key.slice(this.prefix.length) || undefined;
+    const id = key.length === this.#name.length + 1 ? key.at(-1) : undefined;
+    return typeof id === "boolean" ? undefined : id;
+  }
+
+  readonly has = (key: Key): boolean => this.idOf(key) !== undefined;
+
+  /** No query leaves the collection, so one that comes from a client can be passed on. */
+  range({ start, end, after, limit, reverse }: CollectionQuery): ScanQuery {
+    const number = [start, end, after].find((bound) => typeof bound === "number");
+    if (number !== undefined && typeof this.#name === "string") throw numericBound(this.#name, number);
+    const how = { limit, reverse };
+    if (start === undefined && end === undefined && after === undefined) return { prefix: this.prefix, ...how };
+    const bounds = {
+      start: checkKey(this.#start(start)),
+      end: checkKey(end === undefined ? this.#end : this.key(end)),
+    };
+    const last = after === undefined ? undefined : checkKey(this.key(after));
+    if (last !== undefined && reverse && compareKeys(last, bounds.end) < 0) bounds.end = last;
+    if (last !== undefined && !reverse && compareKeys(last, bounds.start) >= 0) bounds.start = afterKey(last);
+    return { ...bounds, ...how };
+  }
+
+  #start(id: CollectionId | undefined): Key {
+    return id === undefined ? this.prefix : this.key(id);
+  }
+
+  /** First key behind the collection: its ranges end before it. */
+  get #end(): Key {
+    if (typeof this.#name === "string") return `${this.#name}${AFTER_SLASH}`;
+    return [...this.#name.slice(0, -1), `${this.#name.at(-1)}\0`];
+  }
+
+  /** Validates a value, and resolves with what the schema makes of it. Rejects with `invalid`. */
+  async fit(value: unknown, key: Key): Promise<T> {
+    return this.#accept(await this.#schema?.["~standard"].validate(value), value, key);
+  }
+
+  /** Like `fit`, for a value that will be written. It returns a promise only if the schema is asynchronous. */
+  fitSoon(value: unknown, key: Key): { value: T } | Promise<T> {
+    const answer = this.#schema?.["~standard"].validate(value);
+    if (!answer || !("then" in answer)) return this.#requireStable(this.#accept(answer, value, key), key);
+    return handled(this.#fitLater(answer, value, key).then((output) => settled(this.#requireStable(output, key))));
+  }
+
+  /** Every read validates the stored value again, so the schema must accept its own output and leave it as it is. */
+  #requireStable(output: T, key: Key): { value: T } | Promise<T> {
+    const schema = this.#schema?.["~standard"];
+    const stored = schema && encodedIfValid(output);
+    // The write itself refuses a value that cannot be stored.
+    if (!schema || stored === undefined) return { value: output };
+    const check = (answer: SchemaAnswer<T>): void => {
+      if (readsAs(answer, stored)) return;
+      const fault = answer.issues ? "reject" : "change";
+      const detail = `the schema would ${fault} its own output at the next read of ${JSON.stringify(key)}. The value was not written`;
+      throw new AyesError("invalid", detail, {
+        next: "convert the value before you write it, and give the collection a schema of the stored form",
+      });
+    };
+    const answer = schema.validate(decodeValue(stored));
+    // The output can share parts with the caller's value, which may change during the wait.
+    if ("then" in answer)
+      return handled(
+        Promise.resolve(answer)
+          .then(check)
+          .then(() => decodeValue(stored) as T),
+      );
+    check(answer);
+    return { value: output };
+  }
+
+  /**
+   * Resolves with the result of an update, and with the value to store. That value keeps the fields that the schema hides, unless they
+   * would change what the schema reads, as the old fields of a migration can.
+   */
+  async update(read: ReadResult, change: Change<T, Input>): Promise<{ changed: T; written: unknown }> {
+    const stored = this.#schema && copyOf(read.value);
+    const { value } = await this.read(read);
+    const seen = this.#schema && copyOf(value);
+    const changed = await settled(this.fitSoon(await change(value), read.key));
+    const merged = withHiddenFields(changed, seen, stored);
+    const plain = merged === changed ? undefined : encodedIfValid(changed);
+    const answer = plain && (await this.#schema?.["~standard"].validate(copyOf(merged)));
+    return { changed, written: answer && readsAs(answer, plain) ? merged : changed };
+  }
+
+  /** If the caller has changed the value meanwhile, the answer may contain that change. The original value is then validated again. */
+  async #fitLater(answer: PromiseLike<SchemaAnswer<T>>, value: unknown, key: Key): Promise<T> {
+    const original = encodedIfValid(value);
+    const later = await answer;
+    if (original === undefined || isDeepStrictEqual(original, encodedIfValid(value)))
+      return this.#accept(later, value, key);
+    return this.fit(decodeValue(original), key);
+  }
+
+  fitAtOnce(value: unknown, key: Key): T {
+    const fitting = this.fitSoon(value, key);
+    if (fitting instanceof Promise) {
+      fitting.catch(() => {});
+      throw new AyesError(
+        "invalid",
+        "the schema validates asynchronously, but `put` is synchronous inside a transaction. Use `update` instead",
+      );
+    }
+    return fitting.value;
+  }
+
+  #accept(answer: SchemaAnswer<T> | undefined, value: unknown, key: Key): T {
+    return answer === undefined ? (value as T) : parsedBy(answer, () => `the value of ${JSON.stringify(key)}`);
+  }
+
+  async read({ value, ...result }: ReadResult): Promise<ReadResult<T>> {
+    return { ...result, value: value === undefined ? undefined : await this.fit(value, result.key) };
+  }
+
+  /** The first page of a query that has entries. A page of longer keys, which are of other collections, has none. */
+  async page(
+    query: CollectionQuery,
+    scan: (range: ScanQuery) => Promise<ScanPage>,
+    following: (range: ScanQuery, page: ScanPage) => ScanQuery = (_range, { next }) => next as ScanQuery,
+  ): Promise<CollectionPage<T>> {
+    requireOptions("collection.scan", query, COLLECTION_QUERY_RULES);
+    const { limit = DEFAULT_ENTRIES } = query ?? requireObject(query, "the query");
+    let range = this.range(query);
+    let page = await scan(range);
+    while (page.next && !page.entries.some(({ key }) => this.has(key))) {
+      range = following(range, page);
+      page = await scan(range);
+    }
+    const { next, ...about } = page;
+    const own = page.entries.filter(({ key }) => this.has(key));
+    const entries = await this.#entries(own.slice(0, limit));
+    const last = next || own.length > limit ? entries.at(-1) : undefined;
+    return { ...about, entries, ...(last && { next: { ...query, after: last.id } }) };
+  }
+
+  #entries(entries: readonly Entry[]): Promise<CollectionEntry<T>[]> {
+    const fitting = entries.flatMap(({ key, ...entry }) => {
+      const id = this.idOf(key);
+      return id === undefined ? [] : [this.fit(entry.value, key).then((value) => ({ ...entry, id, key, value }))];
+    });
+    return Promise.all(fitting);
+  }
+
+  async event({ changes, ...event }: WatchEvent): Promise<CollectionEvent<T>> {
+    const fitting = changes.flatMap(({ key, value }) => {
+      const id = this.idOf(key);
+      if (id === undefined) return [];
+      return [
+        Promise.resolve(value === undefined ? undefined : this.fit(value, key)).then((value) => ({ id, key, value })),
+      ];
+    });
+    return { ...event, changes: await Promise.all(fitting) };
+  }
+}
+
+function numericBound(name: string, bound: CollectionId): AyesError {
+  const quoted = JSON.stringify(name);
+  const detail = `collection ${quoted} orders its ids as text, where 1000 comes before 500, so the number ${bound} cannot be a bound. Nothing was read or deleted`;
+  return new AyesError("invalid", detail, {
+    next: `pass a string to compare the ids as text. A collection named [${quoted}] has other keys, and orders numbers by value`,
+  });
+}
+
+function settled<T>(fitting: { value: T } | Promise<T>): T | Promise<T> {
+  return fitting instanceof Promise ? fitting : fitting.value;
+}
+
+function encodedIfValid(value: unknown): CoreValue | undefined {
+  return tryOr(undefined, () => encodeValue(value));
+}
+
+function readsAs(answer: SchemaAnswer<unknown>, expected: CoreValue): boolean {
+  const read = answer.issues ? undefined : encodedIfValid(answer.value);
+  return read !== undefined && sameValue(read, expected);
+}
