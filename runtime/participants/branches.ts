@@ -68,7 +68,6 @@ export class Branches {
   #stopKeepingAlive: (() => void) | undefined;
   #isOver = false;
   #isEnded = false;
-  #isAmbiguous = false;
 
   /** `txn` is a new id, `leftMs` tells how long the transaction may still take, and `last` is the attempt before. */
   constructor(coordinator: Coordinator, txn: string, leftMs: () => number, last?: Branches) {
@@ -131,7 +130,7 @@ export class Branches {
   }
 
   /** Begins the branch in this participant, once, and resolves with its handle. */
-  async join(name: string, { isolation }: JoinOptions = {}): Promise<unknown> {
+  async join(name: string, { isolation }: JoinOptions = {}, isBusy?: () => boolean): Promise<unknown> {
     this.#requireOpen();
     if (isolation !== undefined && !ISOLATIONS.includes(isolation)) {
       throw new AyesError("invalid", `isolation must be one of ${ISOLATIONS.join(", ")}, not ${describe(isolation)}`);
@@ -142,23 +141,29 @@ export class Branches {
     }
     const { handle } = await joined.begun;
     this.#requireOpen();
+    if (isBusy) for (const { undoLog } of this.#gates) undoLog.isBusy = isBusy;
     return handle;
   }
 
   /** Calls `undo` if a database is rolled back to a savepoint that exists now. */
   onRollback(undo: () => void): void {
     const gates = this.#gates;
-    const spoil = (): void => {
-      this.#isAmbiguous = true;
-    };
-    for (const { undoLog } of gates) undoLog.add(gates.length === 1 ? undo : spoil);
+    for (const { undoLog } of gates) undoLog.add(gates.length === 1 ? undo : () => undoLog.spoil());
   }
 
-  /** A change may belong to the rows of the database that has kept its writes, so neither keeping it nor dropping it is safe. */
+  /** Fails the transaction if a rollback to a savepoint that exists now comes while `isPending`. */
+  refuseRollback(isPending: () => boolean): void {
+    for (const { undoLog } of this.#gates) undoLog.add(() => isPending() && undoLog.spoil());
+  }
+
+  /** If a change may belong to work that was not rolled back, neither keeping it nor dropping it is safe. */
   requireUnambiguous(): void {
-    if (!this.#isAmbiguous) return;
-    const detail =
-      "keys, files, jobs or t.afterCommit() were used inside a savepoint, which only one of the transaction's databases has rolled back. Nothing was written";
+    if (!this.#gates.some(({ undoLog }) => undoLog.isAmbiguous)) return;
+    const cause =
+      this.#gates.length > 1
+        ? "only one of the transaction's databases has rolled back"
+        : "was rolled back, and other calls of `t` ran in parallel";
+    const detail = `keys, files, jobs or t.afterCommit() were used during a savepoint, which ${cause}. Nothing was written`;
     throw new AyesError("invalid", detail, { next: "make the call after the nested transaction has ended" });
   }
 

@@ -73,7 +73,7 @@ export class Attempt implements Transaction {
   #flaw: Why | undefined;
   #refusal: Why | undefined;
   readonly #afterCommit = new AfterCommit();
-  readonly #calls = new PendingCalls();
+  readonly #calls = new PendingCalls((isPending) => this.#enlisted.branches?.refuseRollback(isPending));
   #isOver = false;
 
   constructor(look: Look, stagings: Stagings, enlisted = new Enlisted(), replica?: string, expected: Wanted = NOTHING) {
@@ -160,7 +160,7 @@ export class Attempt implements Transaction {
   join(name: string, options?: JoinOptions): Promise<never> {
     const joining = refusing(() => {
       this.#requireOpen();
-      return this.#enlisted.join(name, copyOfArgument(options)) as Promise<never>;
+      return this.#enlisted.join(name, copyOfArgument(options), () => this.#calls.isBusy) as Promise<never>;
     });
     return this.#calls.track(joining);
   }

@@ -16,8 +16,8 @@ export class Enlisted {
     this.branches = branches;
   }
 
-  join(name: string, options?: JoinOptions): Promise<unknown> {
-    if (this.branches) return this.branches.join(name, options);
+  join(name: string, options: JoinOptions | undefined, isBusy: () => boolean): Promise<unknown> {
+    if (this.branches) return this.branches.join(name, options, isBusy);
     throw new AyesError(
       "invalid",
       "t.join() requires a database, but none is configured. Pass databases with open({ stores }) or connect(url, { stores })",

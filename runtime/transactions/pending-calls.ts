@@ -9,6 +9,8 @@ import { currentScope, Scope } from "../async/nesting.js";
 import { type NoticingPromise, noticing } from "../async/noticing-promise.js";
 import type { Branches } from "../participants/branches.js";
 
+type OnWrite = (isPending: () => boolean) => void;
+
 export class PendingCalls {
   /** A call that ends with a write has a name. */
   readonly #pending = new Map<Promise<unknown>, string | undefined>();
@@ -16,6 +18,15 @@ export class PendingCalls {
   #hasSettled = false;
   /** How often the function has used `t`. */
   uses = 0;
+  readonly #onWrite: OnWrite | undefined;
+
+  constructor(onWrite?: OnWrite) {
+    this.#onWrite = onWrite;
+  }
+
+  get isBusy(): boolean {
+    return this.#pending.size > 0;
+  }
 
   /** Tracks a call, and marks its promise as handled. */
   readonly track = <T>(call: Promise<T>, name?: string): Promise<T> => {
@@ -27,6 +38,7 @@ export class PendingCalls {
 
   /** Tracks a call that ends with a write. Its failure fails the attempt, unless the function has listened for it. */
   write<T>(name: string, call: Promise<T>): Promise<T> {
+    this.#onWrite?.(() => this.#pending.has(call));
     return noticing(this.track(call, name), this.#failedWrites);
   }
 

@@ -69,8 +69,10 @@ export class Gate {
   /** Counts a statement as pending until the returned function is called. Unlike with `note`, a rollback does not wait for it. */
   expectAnswer(): () => void {
     const { promise, resolve } = deferred();
+    const answered = this.undoLog.expectAnswer();
     this.#expected.add(promise);
     return () => {
+      answered();
       this.#expected.delete(promise);
       resolve();
     };
@@ -159,7 +161,11 @@ export class Gate {
   /** Notes what becomes of a statement that has passed. */
   note<Answer>(answering: Promise<Answer>): Promise<Answer> {
     this.#underWay.add(answering);
-    const done = () => void this.#underWay.delete(answering);
+    const answered = this.undoLog.expectAnswer();
+    const done = (): void => {
+      answered();
+      this.#underWay.delete(answering);
+    };
     answering.then(done, (error: unknown) => {
       done();
       this.noteFailure(error);

@@ -11,7 +11,9 @@ const COMMAND = /^(savepoint|release|rollback(?:\s+(?:work|transaction))?\s+to)\
 export type OnRollback = (undo: () => void) => void;
 
 type Work = (inner: object) => unknown;
-type Savepoint = { name: string; rollBack(): void };
+/** `isShared` says that calls of `t` were under way when the savepoint began, so a later change may belong to other code. */
+type Mark = { start: number; isShared: boolean };
+type Savepoint = Mark & { name: string };
 
 export class UndoLog {
   readonly #tokens: RegExp;
@@ -19,7 +21,13 @@ export class UndoLog {
   readonly #open: Savepoint[] = [];
   /** The savepoints that the latest statement has released. */
   #released: Savepoint[] = [];
+  /** The savepoints that the latest statement begins. */
+  readonly #opening: Savepoint[] = [];
   #isMarked = false;
+  /** Whether a call of `t` is pending. */
+  isBusy = (): boolean => false;
+  /** Whether a rollback has met a change that may not belong to its savepoint. */
+  isAmbiguous = false;
 
   constructor(tokens: RegExp) {
     this.#tokens = tokens;
@@ -32,16 +40,43 @@ export class UndoLog {
 
   /** Returns a function that undoes everything that is added from now on. */
   mark(): () => void {
-    const start = this.#undos.length;
+    const mark = this.#mark();
+    return () => this.#rollBack(mark);
+  }
+
+  spoil(): void {
+    this.isAmbiguous = true;
+  }
+
+  #mark(): Mark {
     this.#isMarked = true;
+    return { start: this.#undos.length, isShared: this.isBusy() };
+  }
+
+  #rollBack({ start, isShared }: Mark): void {
+    this.isAmbiguous ||= isShared && this.#undos.length > start;
+    for (const undo of this.#undos.splice(start).reverse()) undo();
+  }
+
+  /** For a savepoint that the database has already confirmed. */
+  noteSavepoint(name: string): Savepoint {
+    const savepoint = { ...this.#mark(), name };
+    this.#open.push(savepoint);
+    return savepoint;
+  }
+
+  /** Returns what to call when the latest statement is answered. The code of a nested transaction begins only then. */
+  expectAnswer(): () => void {
+    const opening = this.#opening.splice(0);
     return () => {
-      for (const undo of this.#undos.splice(start).reverse()) undo();
+      for (const mark of opening) mark.isShared ||= this.isBusy() || this.#undos.length > mark.start;
     };
   }
 
   /** Call this with each text when it is sent. */
   observe(text: string): void {
     this.#released.length = 0;
+    this.#opening.length = 0;
     if (!SUSPECT.test(text) || BLOCK.test(text)) return;
     for (const { bare } of statementsIn(text, this.#tokens)) {
       const [, verb, name] = COMMAND.exec(bare.trim().toLowerCase()) ?? [];
@@ -70,7 +105,7 @@ export class UndoLog {
 
   #follow(verb: string, name: string): void {
     if (verb === "savepoint") {
-      this.#open.push({ name, rollBack: this.mark() });
+      this.#opening.push(this.noteSavepoint(name));
       return;
     }
     const index = this.#open.findLastIndex((savepoint) => savepoint.name === name);
@@ -78,7 +113,7 @@ export class UndoLog {
     if (verb === "release") this.#released = this.#open.splice(index);
     else {
       this.#open.length = index + 1;
-      this.#open[index]?.rollBack();
+      this.#rollBack(this.#open[index] as Savepoint);
     }
   }
 }

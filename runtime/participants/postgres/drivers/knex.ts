@@ -74,7 +74,7 @@ function guardClient(client: object, gate: Gate, isEnding = () => false): void {
       requireMembers("Knex savepoint", nested);
       guardClient(Reflect.get(inner, "client"), gate);
       // Knex has already sent this statement. The end of the savepoint passes the gate.
-      gate.undoLog.observe(`savepoint ${Reflect.get(nested, "txid")}`);
+      gate.undoLog.noteSavepoint(String(Reflect.get(nested, "txid")).toLowerCase());
       return work(inner);
     };
     const nested: object = Object(Reflect.apply(begin, client, [guarded, ...more]));

@@ -2,6 +2,7 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { StoreTransaction } from "../../../../runtime/client.js";
 import { join, open } from "../../../fixture.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
@@ -65,6 +66,36 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     );
   await late().then(late);
   t.match(await app.get("runs"), { value: 1 }, "a rollback after the function's return spares the record of its id");
+
+  const inParallel = (
+    sibling: (tx: StoreTransaction) => unknown,
+    inside: (tx: StoreTransaction) => unknown,
+    end = "rollback",
+  ) =>
+    app.transaction(async (tx) => {
+      const db = await tx.join("db");
+      const nested = async () => {
+        await db.query("begin");
+        const inner = inside(tx);
+        await db.query(end);
+        await inner;
+      };
+      await Promise.all([nested(), sibling(tx)]);
+    });
+  const nothing = () => undefined;
+  const slowly = (tx: StoreTransaction) => tx.collection("next").update("to", () => sleep(200, 1));
+  const ambiguous = { code: "invalid", message: /in parallel/ };
+  await t.rejects(inParallel(slowly, nothing), ambiguous, "an update next to the savepoint");
+  await t.rejects(
+    inParallel((tx) => tx.put("next/to", 1), nothing),
+    ambiguous,
+    "a put next to it",
+  );
+  await t.rejects(inParallel(nothing, slowly), ambiguous, "an update that outlasts it");
+  await inParallel((tx) => tx.get("next/to"), nothing);
+  t.match(await app.get("next/to"), { value: undefined });
+  await inParallel(slowly, nothing, "commit");
+  t.match(await app.get("next/to"), { value: 1 });
 
   const stores = { db: database.store({}, true), other: (await server.database()).store() };
   await using both = await join(stores, { aborts: "throw" });
