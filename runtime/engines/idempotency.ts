@@ -55,6 +55,9 @@ export type FunctionCall = { deletion: number; call?: never } | { call: number; 
 export const functionRecord = {
   keyOf: (id: string): string => hiddenKey(["answer", id]),
 
+  /** Bytes have no room for the call, so this key holds it next to them. */
+  callKeyOf: (id: string): string => hiddenKey(["answer", id, "call"]),
+
   /** Bytes are stored as they are, and JSON is wrapped, so that `undefined` can be stored too. */
   encode(returned: unknown, call: FunctionCall): Value {
     if (returned === undefined) return { ...call };
@@ -62,7 +65,7 @@ export const functionRecord = {
     return value instanceof Uint8Array ? value : { value, ...call };
   },
 
-  /** Whether the record can be that of this call. Bytes have neither field. Releases up to 0.11.0 omit `call`, and 0.10.0 also `deletion`. */
+  /** Whether the record can be that of this call. Releases up to 0.11.0 omit `call`, also next to bytes, and 0.10.0 also `deletion`. */
   matches(stored: unknown, { deletion, call }: FunctionCall): boolean {
     const record = stored as { value?: unknown; deletion?: number; call?: number };
     if ((record.deletion ?? record.call) !== undefined) return record.deletion === deletion && record.call === call;

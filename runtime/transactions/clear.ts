@@ -5,7 +5,13 @@ import { AyesError, asAyesError, causeOf, type Why } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Key } from "../api/operations.js";
 import type { ClearQuery, KeyPage, ScanQuery } from "../api/reads.js";
-import type { ClearOptions, FunctionResult, Transaction, TransactionFunction } from "../api/transactions.js";
+import type {
+  ClearOptions,
+  FunctionOptions,
+  FunctionResult,
+  Transaction,
+  TransactionFunction,
+} from "../api/transactions.js";
 import { grouped } from "../support/text.js";
 import { checkClear } from "../validation/deletions.js";
 import { requireOptions, requireRecord } from "../validation/options.js";
@@ -49,6 +55,10 @@ export async function clear(
   isMeant: Choice = EVERY_KEY,
 ): Promise<FunctionResult<number>> {
   requireRecord("clear", options);
+  if ((options as FunctionOptions | undefined)?.id !== undefined) {
+    const detail = "clear() takes no id, because it can need several transactions. Nothing was deleted";
+    throw new AyesError("invalid", detail, { next: "call t.clear() in a transaction with that id" });
+  }
   const range = checkClear(query);
   // An earlier write of this process that committed later would bring its key back.
   const waiting = awaitEarlier(checkScan({ ...range, limit: 1 }).range, options);

@@ -17,7 +17,7 @@ const MARGIN_MS = 60 * 60 * 1000;
 type Work<T> = TransactionFunction<T>;
 type Run = <T>(work: Work<T>, options: FunctionOptions) => Promise<FunctionResult<T>>;
 /** What came of an attempt: the answer of an earlier call, or what the function returned. */
-type Found<T> = { earlier: ReadResult } | { isExpired: true } | { value: T };
+type Found<T> = { earlier: ReadResult; called: unknown } | { isExpired: true } | { value: T };
 
 export class Answers {
   /** The latest call with each id in this program. */
@@ -73,10 +73,14 @@ async function once<T>(run: Run, work: Work<T>, { id, keepMs, call, ...options }
   const key = functionRecord.keyOf(id);
   const ended = await run<Found<T>>(async (t) => {
     const earlier = await t.get(key);
-    if (earlier.value !== undefined) return { earlier };
+    if (earlier.value instanceof Uint8Array)
+      return { earlier, called: (await t.get(functionRecord.callKeyOf(id))).value ?? {} };
+    if (earlier.value !== undefined) return { earlier, called: earlier.value };
     if (!isFromHeader(options) && Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
     const record = functionRecord.encode(await settledResult(t, work), call);
-    t.put(key, record, { ttlMs: keepMs + MARGIN_MS });
+    const expiry = { ttlMs: keepMs + MARGIN_MS };
+    t.put(key, record, expiry);
+    if (record instanceof Uint8Array) t.put(functionRecord.callKeyOf(id), call, expiry);
     // The first call gets what a repeated call will get.
     return { value: functionRecord.decode(record) as T };
   }, options);
@@ -89,7 +93,7 @@ function resultOf<T>(id: string, ended: FunctionResult<Found<T>>, call: Function
   if ("value" in found) return { ...rest, value: found.value, attempts };
   if ("isExpired" in found) return { outcome: "unknown", txn: id, why: { code: "expired" }, attempts: 0 };
   const { value, version = id } = found.earlier;
-  if (!functionRecord.matches(value, call)) throw idReused(id);
+  if (!functionRecord.matches(found.called, call)) throw idReused(id);
   return { outcome: "committed", txn: version, value: functionRecord.decode(value) as T, attempts: attempts - 1 };
 }
 

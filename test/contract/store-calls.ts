@@ -58,6 +58,15 @@ const PROMISES: Record<string, Subtest> = {
     t.match(await store.transaction(() => false, { id }), { value: true });
   },
 
+  "an id is not answered for another request": async (t, store) => {
+    const bytes = (key: string) => store.update(key, () => Buffer.from(key), { id: "bytes" });
+    await bytes("bytes/x");
+    t.match(await bytes("bytes/x"), { value: Buffer.from("bytes/x") });
+    await t.rejects(bytes("bytes/y"), { code: "id-reused" });
+    await t.rejects(store.clear({ prefix: "bytes/" }, { id: "clear" } as never), { code: "invalid" });
+    t.same(await store.keys("bytes/"), ["bytes/x"]);
+  },
+
   "a function lists and deletes what it has written, too": async (t, store) => {
     const seen = await store.transaction(async (t) => {
       t.put("many/000/a", 1);
