@@ -113,6 +113,8 @@ export interface Collection<T, Input = T, Mode extends Aborts = "throw"> extends
   clear(query?: CollectionQuery, options?: ClearOptions): Promise<CallResult<number, Mode>>;
   /** Reads one page of entries from a consistent snapshot. Skipping over 10,000 keys or 4 MiB of nested collections takes further snapshots. */
   scan(query?: CollectionQuery, options?: ReadOptions): Promise<CollectionPage<T>>;
+  /** Iterates over all entries, or those in a range, page by page. */
+  scanAll(query?: CollectionQuery, options?: ReadOptions): AsyncIterable<CollectionEntry<T>>;
   /** Iterates over the committed changes of this collection, in commit order. */
   watch(options?: Omit<WatchOptions, "prefix">): CollectionWatch<T>;
 }

@@ -204,7 +204,8 @@ export function requireStores(stores: Stores): void {
 /** Says why a transaction cannot have both. */
 export function eitherOf(one: Member, other: Member): AyesError {
   const able = [one, other].find(({ remedy }) => remedy);
-  const asJob = "write to one database, and send a job that writes to the other";
+  const asJob =
+    "write to one database, and send a job that writes to the other. A read of keys also uses their database";
   const next = able ? `for ${able.label}, ${able.remedy}. Alternatively, ${asJob}` : asJob;
   const detail = `${one.label} and ${other.label} cannot be used in the same transaction, because neither uses prepared transactions and only one database can decide`;
   return new AyesError("invalid", detail, { next });

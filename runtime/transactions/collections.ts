@@ -92,8 +92,8 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input, "re
     return this.layout.page(query, (range) => this.#ground.scan(range, options), widerScan);
   }
 
-  scanAll(query?: CollectionQuery): AsyncIterable<CollectionEntry<T>> {
-    return entriesOf(query, (rest) => this.scan(rest));
+  scanAll(query?: CollectionQuery, options?: ReadOptions): AsyncIterable<CollectionEntry<T>> {
+    return entriesOf(query, (rest) => this.scan(rest, options));
   }
 
   watch(options?: Omit<WatchOptions, "prefix">): CollectionWatch<T> {

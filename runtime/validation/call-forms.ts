@@ -17,7 +17,7 @@ const FORMS: Readonly<Record<string, string>> = {
     validate(node, validator) validator(node) ballots(node) castVote(txn, node, yes, reason) step(plan) held() release(id) drop(id)
     close(…)`,
   collection: `key(id) get(id, options) put(id, value, options) update(id, change, options) del(id, options) clear(query, options)
-    scan(query, options) scanAll(query) watch(options)`,
+    scan(query, options) scanAll(query, options) watch(options)`,
   queue: `send(data, options) trySend(data, options) sendMany(jobs, options) work(handler, options) drain(handler, options) pause()
     resume() isPaused() get(id) list(query) counts() result(id, options) retry(id, options) notify(id, name, value, options)
     schedule(pattern, options) schedules() unschedule(options) retryAll(…) runAll(…) cancelAll(…) removeAll(…)`,

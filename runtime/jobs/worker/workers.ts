@@ -6,6 +6,7 @@ import type { CloseOptions, JobWorker } from "../../api/jobs.js";
 import type { Drained } from "../../api/queues.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { handedOut, handled } from "../../async/handled-promises.js";
+import { outsideScope } from "../../async/nesting.js";
 import { Semaphore } from "../../async/semaphore.js";
 import { withCheckedCalls } from "../../validation/call-forms.js";
 import { DEFAULT_POLICY } from "../policy.js";
@@ -90,9 +91,9 @@ export class Workers {
 
   #start(task: Task, isDraining: boolean): Worker {
     if (this.#isClosed) throw new AyesError("closed");
-    const worker = new Worker(this.#shared, task, isDraining);
+    const worker = outsideScope(() => new Worker(this.#shared, task, isDraining));
     this.#workers.add(worker);
-    this.#shared.sagas.teardowns.startScanning();
+    outsideScope(() => this.#shared.sagas.teardowns.startScanning());
     this.hasStarted = true;
     return worker;
   }

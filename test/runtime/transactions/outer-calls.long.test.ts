@@ -80,6 +80,19 @@ const outerCalls: Shared = async (t, [app, other]) => {
     t.same(await app.keys("free/"), ["free/after", "free/later", "free/other", "free/own"]);
   });
 
+  await t.test("a worker that a function starts is not part of it", async (t) => {
+    const queue = app.queue("lazy");
+    await queue.send(null);
+    const handled = deferred<unknown>();
+    let worker: ReturnType<typeof queue.work> | undefined;
+    await app.transaction(async () => {
+      worker ??= queue.work(() => handled.resolve(app.put("lazy", 1).catch((error) => error)));
+      await handled.promise;
+    });
+    await worker?.close();
+    t.match(await handled.promise, { outcome: "committed" });
+  });
+
   await t.test("a function is retried if what it has read has changed", async (t) => {
     for (const [name, read] of Object.entries(READS)) {
       for (const writes of [true, false]) {
@@ -112,9 +125,15 @@ const outerCalls: Shared = async (t, [app, other]) => {
     const result = await app.transaction(async (own) => {
       own.put("outside", 2);
       const { value } = await app.get("outside", { read: "committed" });
+      await app.collection("out").scanAll({}, { read: "linearizable" })[Symbol.asyncIterator]().next();
       await Promise.all([app.queue("mails").counts(), app.queue("mails").isPaused()]);
       await meanwhile(() =>
-        Promise.all([other.put("outside", 1), other.send("mails", null), other.queue("mails").pause()]),
+        Promise.all([
+          other.put("outside", 1),
+          other.put("out/1", 1),
+          other.send("mails", null),
+          other.queue("mails").pause(),
+        ]),
       );
       return value;
     });
