@@ -44,8 +44,8 @@ export type Storable<T> = T extends Value
 export type Expiry = {
   /** The key expires after this many milliseconds: 1 ms to ten years. */
   ttlMs?: number;
-  /** An alternative to `ttlMs`: when the key expires, in milliseconds since 1970. */
-  expiresAt?: number;
+  /** An alternative to `ttlMs`: when the key expires, in milliseconds since 1970. Null means never. */
+  expiresAt?: number | null;
 };
 
 /** The expiry of a key that `add` or `update` creates. An existing key keeps its expiry, or stays without an expiry. */

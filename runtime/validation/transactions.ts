@@ -225,7 +225,8 @@ export function checkId(id: unknown, name = "the id"): string {
 
 /** Checks the time to live of a key, 1 ms to ten years, or the instant at which it ends. */
 function checkLife(record: Readonly<Record<string, unknown>>, name: string): Lifetime {
-  const { ttlMs, expiresAt } = record;
+  // `snapshot` reports null for a key that never expires.
+  const [ttlMs, expiresAt] = [record.ttlMs, record.expiresAt ?? undefined];
   if (ttlMs !== undefined && expiresAt !== undefined) {
     throw new AyesError("invalid", `${name}.ttlMs cannot be combined with expiresAt. Use only one of them`);
   }

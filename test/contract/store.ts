@@ -332,6 +332,7 @@ rule("a snapshot reports the expiries of its keys, so that a write can keep them
   const { expiries } = await other.snapshot(query);
   t.match(expiries, [null, Number, null]);
   await other.transact([{ op: "put", key: "lasting/1", value: 2, expiresAt: Number(expiries?.[1]) }]);
+  await other.put("lasting/2", 1, { expiresAt: null });
   t.match(await shop.snapshot(query), { entries: [{ value: 1 }, { value: 2 }, { value: undefined }], expiries });
   t.match(await shop.snapshot({ keys: query.keys }), { expiries: undefined });
   await shop.clear({ prefix: "lasting/" });
