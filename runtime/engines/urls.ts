@@ -20,8 +20,16 @@ const OPENERS: Readonly<Record<string, (url: string, schema?: string) => Promise
   mysql: openMysql,
   mariadb: (url) => openMysql(url.replace(/^mariadb:/, "mysql:")),
   async sqlite(url) {
+    const path = url.replace(/^sqlite:(?:\/\/)?/, "");
+    const [syntax] = /[?#]|%[\da-f]{2}|^~|^file:/i.exec(path) ?? [];
+    if (syntax) {
+      const detail = `the SQLite URL contains "${syntax}", which would become part of the file's name. Nothing was opened`;
+      throw new AyesError("invalid", detail, {
+        next: "write the plain path without parameters, as in sqlite:data/shop.db",
+      });
+    }
     const { sqlite } = await import("../participants/sqlite/index.js");
-    return { stores: { database: sqlite(url.replace(/^sqlite:(?:\/\/)?/, "")) }, end: () => undefined };
+    return { stores: { database: sqlite(path) }, end: () => undefined };
   },
 };
 

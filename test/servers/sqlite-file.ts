@@ -1,5 +1,7 @@
 /** Files of SQLite for tests. Of the drivers, `npm ci` installs the last one: it needs no compiler. */
 
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import type { SqliteDatabase } from "../../runtime/client.js";
 import { skipUnlessChosen, skipWithout } from "../requirements.js";
 
@@ -21,4 +23,11 @@ export const NO_SQLITE = skipUnlessChosen("sqlite") || skipWithout("A driver for
 export function openSqlite(file: string): SqliteDatabase {
   if (!Opened) throw new Error(String(NO_SQLITE));
   return new Opened(file);
+}
+
+/** Gives a project the driver that the command line looks for. libsql has the same calls, and needs no compiler. */
+export function installDriver(folder: string): void {
+  const driver = JSON.stringify(createRequire(import.meta.url).resolve("libsql"));
+  mkdirSync(`${folder}/node_modules`);
+  writeFileSync(`${folder}/node_modules/better-sqlite3.js`, `module.exports = require(${driver});`);
 }

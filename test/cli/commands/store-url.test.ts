@@ -1,12 +1,12 @@
 /** Commands on keys that a database keeps. */
 
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { Pool } from "pg";
 import { postgres } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { installDriver } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
@@ -51,10 +51,7 @@ t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
 t.test("a file of SQLite is opened by the driver of the project in this folder", async (t) => {
   const folder = temporaryFolder(t);
   const type = (...words: string[]) => runAyes(folder, words, { AYES_URL: "sqlite://shop.db" });
-  mkdirSync(`${folder}/node_modules`);
-  // It has the same calls, and needs no compiler.
-  const driver = JSON.stringify(createRequire(import.meta.url).resolve("libsql"));
-  writeFileSync(`${folder}/node_modules/better-sqlite3.js`, `module.exports = require(${driver});`);
+  installDriver(folder);
   for (const command of ["get a", "jobs", "doubt"]) await type(...command.split(" "));
   t.notOk(existsSync(`${folder}/shop.db`), "reading creates no file");
   t.match(await type("put", "a", "7"), { code: 0 });
@@ -69,4 +66,13 @@ t.test("an import into the etcd that the settings name keeps to its limits", { s
   writeFileSync(`${folder}/seats.jsonl`, lines.join("\n"));
   const imported = await runAyes(folder, ["import", "seats.jsonl"], { AYES_URL: server.url() });
   t.match(imported, { code: 0, out: /imported 200 keys/ });
+});
+
+t.test("a SQLite URL that is more than a path is refused", async (t) => {
+  const folder = temporaryFolder(t);
+  for (const path of ["//shop.db?mode=rwc", "shop.db#main", "my%20shop.db", "~/shop.db", "file:shop.db"])
+    t.match(await runAyes(folder, ["put", "a", "1", "--url", `sqlite:${path}`]), { code: 2, err: /plain path/ }, path);
+  t.same(readdirSync(folder), []);
+  installDriver(folder);
+  t.match(await runAyes(folder, ["put", "a", "1", "--url", "sqlite:100% my~shop.db"]), { code: 0 });
 });

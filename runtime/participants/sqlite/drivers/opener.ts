@@ -1,10 +1,11 @@
 /** Connections to a file by `better-sqlite3`, by `node:sqlite`, or by a library with the same calls. */
 
-import { existsSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { AyesError } from "../../../api/errors.js";
 import { Lazy } from "../../../async/lazy.js";
+import { tryOr } from "../../../support/thrown-values.js";
 import { clientNameOf, describeClient } from "../../database/application-transaction.js";
 
 /** The methods that connections of `better-sqlite3` and `node:sqlite` have in common. */
@@ -48,7 +49,13 @@ export function openerOf(file: unknown): Opener {
   if (file === "" || file === ":memory:") throw new AyesError("invalid", `${WANTED}. ${IN_MEMORY}`);
   const path = resolve(file);
   const chosen = new Lazy(async () => loadedDriver() ?? installedDriver());
-  return { open: async () => new (await chosen.get())(path), exists: () => existsSync(path) };
+  const open = async (): Promise<SqliteDatabase> => {
+    const Driver = await chosen.get();
+    // SQLite would let every user read a new file. Its other files get the mode of this one. The driver reports a bad path.
+    if (!existsSync(path)) tryOr(undefined, () => writeFileSync(path, "", { flag: "a", mode: 0o600 }));
+    return new Driver(path);
+  };
+  return { open, exists: () => existsSync(path) };
 }
 
 /** Refuses a function that does not open a new connection to a file. The application's own connection is left untouched. */
