@@ -10,8 +10,8 @@ export const STORE_RULES: OptionRules<{ decides: boolean }> = { decides: "flag" 
 /** The option of `postgres` and `pglite` that places the tables of Ayes. */
 export type SchemaOption = {
   /**
-   * The schema for all tables and functions of Ayes, such as `"ayes"`. Ayes creates the schema if it is missing. Prisma and Drizzle
-   * then do not report the tables as drift. Default: the first schema of the `search_path`.
+   * The schema for all tables and functions of Ayes, which Ayes creates if it is missing. Default: the installation on the `search_path`,
+   * or else `ayes`. A `search_path` that begins with a schema other than `public` gets the tables in that schema.
    */
   schema?: string | undefined;
 };

@@ -51,7 +51,7 @@ export class KeyHomes {
 
   /** Prepares the tables if they exist. An application that uses no keys needs none, unless it has given them a schema. */
   async look(): Promise<void> {
-    const isEager = !this.isLazy && layoutOf(this.#coordinator.defaultDecider?.decider)?.schema !== undefined;
+    const isEager = !this.isLazy && layoutOf(this.#coordinator.defaultDecider?.decider)?.hasOption;
     // The first use of a key reports a failure.
     await (isEager ? this.find() : this.findExisting()).catch(() => undefined);
   }

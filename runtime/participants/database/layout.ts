@@ -7,8 +7,8 @@ import { JOBS_LAYOUT, JOBS_TABLE } from "./jobs/layout.js";
 export const LAYOUT_VERSION: number = JOBS_LAYOUT;
 
 export interface Layout {
-  /** The option `schema`. With it, `join` creates all tables at once. */
-  readonly schema?: string | undefined;
+  /** Whether the adapter has the option `schema`. With it, `join` creates all tables at once. */
+  readonly hasOption?: boolean;
   /** Rejects if this release must not use the tables that exist. Resolves with warnings about their place. Writes nothing. */
   check(): Promise<readonly string[]>;
   /** The unsafe functions that earlier releases have left in any schema. Writes nothing. */

@@ -73,7 +73,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
   }
 
   async formerScope(): Promise<string | undefined> {
-    const table = await findDecisionTable(this.#database, this.layout.schema);
+    const table = await findDecisionTable(this.#database, await this.layout.locate());
     return table && this.#read(table, SCOPE_ROW);
   }
 
@@ -158,7 +158,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
   /** Finds the decision log with its scope, or creates it. */
   async #find(): Promise<DecisionTable> {
     const table =
-      (await findDecisionTable(this.#database, this.layout.schema)) ??
+      (await findDecisionTable(this.#database, await this.layout.locate())) ??
       (await createDecisionTable(this.#database, this.layout));
     const found = await this.#read(table, SCOPE_ROW);
     if (found !== undefined) return { scope: found, table };

@@ -69,8 +69,8 @@ export class PostgresKeys implements KeyTables {
     return listen(this.#database, CHANNEL, hear);
   }
 
-  find(): Promise<string | undefined> {
-    return findPlace(this.#database, this.#layout.schema, KEYS_TABLE);
+  async find(): Promise<string | undefined> {
+    return findPlace(this.#database, await this.#layout.locate(), KEYS_TABLE);
   }
 
   get write(): WriteKeys | undefined {

@@ -12,6 +12,8 @@ import { highestOf, numberAbove } from "./keys/change-numbers.js";
 
 export const CREATE_MS = 10_000;
 export const TABLES: readonly string[] = [DECISIONS_TABLE, KEYS_TABLE, CHANGES_TABLE, ...JOB_TABLES];
+/** Tables in `public` are often open to the role of a public API, and migration tools offer to drop them. */
+export const DEFAULT_SCHEMA = "ayes";
 /** The comment on the decision log of an installation that has a schema of its own. */
 export const EXPLICIT_NOTE = "Ayes uses this schema because of its option schema.";
 

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError, sentences } from "../../../api/errors.js";
+import { Lazy } from "../../../async/lazy.js";
 import { warnOnce } from "../../../diagnostics/warnings.js";
 import { DECISIONS_TABLE } from "../../database/decision-rows.js";
 import { JOBS_TABLE, MIGRATIONS_TABLE, missingColumns } from "../../database/jobs/layout.js";
@@ -25,9 +26,16 @@ import { locking } from "../keys/advisory-locks.js";
 import { requireSupported } from "../keys/requirements.js";
 import { CREATE_MS, EXPLICIT_NOTE, SEND_ALIAS, TABLES } from "../schema.js";
 import { findOutdated, replacingOutdated } from "./outdated-functions.js";
-import { outdatedWarnings, requireAccess, requireNoStrays, requireNotMoved, warningsOf } from "./problems.js";
+import {
+  outdatedWarnings,
+  requireAccess,
+  requireNoOther,
+  requireNoStrays,
+  requireNotMoved,
+  warningsOf,
+} from "./problems.js";
 import { blockOf, functionsOf, LOCK, lockedBlock, type Plan } from "./script.js";
-import { type Runner, type Survey, straySchemas, surveyOf } from "./survey.js";
+import { defaultSchemaIn, type Runner, type Survey, straySchemas, surveyOf } from "./survey.js";
 import { findUnsafeInserts, problemOf, type UnsafeInsert } from "./unsafe-insert.js";
 
 const MIGRATE_MS = 60_000;
@@ -39,12 +47,23 @@ const RETRIED = ["55P03", "40P01", "23505", "42P07", "42710", "42723"];
 const NOT_ALLOWED = "42501";
 
 export class PostgresLayout implements Layout {
-  readonly schema: string | undefined;
+  /** The option, or the default once `locate` has chosen it. Without a schema, the tables are on the search path. */
+  schema: string | undefined;
+  readonly hasOption: boolean;
   readonly #database: Database<unknown>;
+  readonly #located = new Lazy(async () => {
+    if (!this.hasOption) this.schema = await defaultSchemaIn(this.#database);
+    return this.schema;
+  });
 
   constructor(database: Database<unknown>, schema: string | undefined) {
     this.#database = database;
     this.schema = schema;
+    this.hasOption = schema !== undefined;
+  }
+
+  locate(): Promise<string | undefined> {
+    return this.#located.get();
   }
 
   async check(): Promise<readonly string[]> {
@@ -68,7 +87,7 @@ export class PostgresLayout implements Layout {
   }
 
   async elsewhere(): Promise<readonly OtherInstallation[]> {
-    const { tables, names } = await surveyOf(this.#database, this.schema);
+    const { tables, names } = await surveyOf(this.#database, await this.locate());
     if (names.length > 0) return [];
     // `check` refuses tables on the search path, with better advice.
     const logs = tables.filter(({ name, isVisible }) => name === DECISIONS_TABLE && !isVisible);
@@ -83,7 +102,7 @@ export class PostgresLayout implements Layout {
 
   /** Replaces outdated functions, and with the option `schema` adds what is missing. It takes no lock if there is nothing to do. */
   async complete(): Promise<void> {
-    const survey = await surveyOf(this.#database, this.schema);
+    const survey = await surveyOf(this.#database, await this.locate());
     for (const unsafe of (await unsafeIn(this.#database, survey)).filter(({ mayDrop }) => mayDrop)) {
       await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit([unsafe.drop])).catch(
         (error) => warnOnce("AYES_SCHEMA", warningOf(unsafe, messageOf(error))),
@@ -108,6 +127,8 @@ export class PostgresLayout implements Layout {
 
   async migrate(options: MigrationOptions): Promise<Migration> {
     const { rows } = await this.#database.run("select version() as product");
+    // A transaction may hold the only connection.
+    await this.locate();
     if (!options.decisionsOnly) requireSupported(String(rows[0]?.product));
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -125,7 +146,7 @@ export class PostgresLayout implements Layout {
     await session.ask([locking([LOCK]), `set local lock_timeout = ${LOCK_MS}`]);
     const survey = await this.#survey(session, options);
     const plan = this.#planOf(survey, options, true);
-    const stray = this.schema && (await session.run(straySchemas(this.schema, options.from))).rows[0];
+    const stray = plan.moves && this.schema && (await session.run(straySchemas(this.schema, options.from))).rows[0];
     const movedFrom = stray ? String(stray.name) : undefined;
     if (options.from !== undefined && movedFrom === undefined) requireMoved(survey, options.from);
     const source = movedFrom === undefined ? survey : await surveyOf(session, movedFrom);
@@ -147,15 +168,18 @@ export class PostgresLayout implements Layout {
 
   /** With `from`, tables may move back to a schema that they have left. */
   async #survey(runner: Runner, { from }: MigrationOptions = {}): Promise<Survey> {
-    const survey = await surveyOf(runner, this.schema);
+    const survey = await surveyOf(runner, await this.locate());
     if (from === undefined) requireNotMoved(survey, this.schema);
     return survey;
   }
 
-  #planOf({ home, decisions }: Survey, options: MigrationOptions, isMigration: boolean): Plan {
+  #planOf(survey: Survey, options: MigrationOptions, isMigration: boolean): Plan {
+    const { home, decisions } = survey;
     const isExplicit = this.schema !== undefined;
+    const [moves, replacesPublic] = [isMigration && this.hasOption, isExplicit && !this.hasOption];
+    if (replacesPublic) requireNoOther(survey);
     if (home && decisions)
-      return { ...options, home, decisions, isExplicit, moves: isExplicit && isMigration, alters: isMigration };
+      return { ...options, home, decisions, isExplicit, moves, replacesPublic, alters: isMigration };
     throw new AyesError("invalid", "the search_path names no schema that exists and that this role may use", {
       next: "pass --schema, or correct the search_path",
     });

@@ -19,6 +19,15 @@ export function requireNotMoved({ markers, names, home }: Survey, schema: string
   });
 }
 
+/** A process that lacks the option of the others must not begin a second installation. */
+export function requireNoOther({ tables, names, home }: Survey): void {
+  const other = tables.find(({ name, note }) => name === DECISIONS_TABLE && note === EXPLICIT_NOTE)?.schema;
+  if (other === undefined || names.length > 0) return;
+  throw new AyesError("invalid", `the database has the tables of Ayes in the schema "${other}". Nothing was written`, {
+    next: `pass { schema: "${other}" } to use them, or { schema: "${home?.schema}" } for a separate installation. Commands take --schema`,
+  });
+}
+
 export async function requireNoStrays(runner: Runner, schema: string, { tables }: Survey): Promise<void> {
   if (!tables.some((table) => table.isVisible && table.schema !== schema)) return;
   const { rows } = await runner.run(`select name, current_user::text as role,

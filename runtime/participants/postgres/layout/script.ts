@@ -29,10 +29,12 @@ import { droppingIn } from "./unsafe-insert.js";
 export type Plan = MigrationOptions & {
   home: Schema;
   decisions: Schema;
-  /** Whether the schema was named with the option. */
+  /** Whether the schema is the option or its default, and not taken from the search path. */
   isExplicit: boolean;
   /** Whether tables on the search path are moved into the schema. An application never moves them. */
   moves: boolean;
+  /** Whether the schema was chosen in place of `public`. */
+  replacesPublic: boolean;
   /** Whether columns are added and functions replaced. An application does both separately, because its role may be allowed neither. */
   alters: boolean;
 };
@@ -53,7 +55,10 @@ export function blockOf(plan: Plan): string {
     isExplicit && when(`not exists (${schema})`, [`create schema ${nameOf(home)}`]),
     moves && moving(plan),
     refusingNewer(home),
-    when(lacksTable(plan.decisions, DECISIONS_TABLE), decisionTableIn(plan.decisions.place, isExplicit)),
+    when(lacksTable(plan.decisions, DECISIONS_TABLE), [
+      ...(plan.replacesPublic ? guardingPublic(home) : []),
+      ...decisionTableIn(plan.decisions.place, isExplicit),
+    ]),
     plan.alters && droppingIn(home.schema),
     ...(decisionsOnly ? [] : keysAndJobs(plan)),
     ...(grant === undefined ? [] : granting(plan, `"${grant.replaceAll('"', '""')}"`)),
@@ -95,6 +100,19 @@ export function functionsOf({ home, decisions, isExplicit }: Plan): Map<string, 
     functions.set(name, [...(functions.get(name) ?? []), create]);
   }
   return isExplicit ? functions.set(SEND_ALIAS, sendAliasIn(place)) : functions;
+}
+
+/** Leaves the same domain as a move, because all processes would prefer an installation that a process of 0.11.0 begins in `public`. */
+function guardingPublic({ schema }: Schema): string[] {
+  const [name, target] = [`public.${DECISIONS_TABLE}`, literalOf(schema)];
+  const hasTable = `not ${lacksTable({ schema: "public", place: "public." }, DECISIONS_TABLE)}`;
+  return [
+    when(hasTable, ["raise exception 'the tables of Ayes are in the schema public, so use that schema'"]),
+    when(`to_regtype('${name}') is null and has_schema_privilege('public', 'create')`, [
+      `create domain ${name} as text`,
+      `comment on domain ${name} is ${target}`,
+    ]),
+  ];
 }
 
 function refusingNewer(home: Schema): string {

@@ -4,7 +4,7 @@ import { DECISIONS_TABLE } from "../../database/decision-rows.js";
 import { KEYS_TABLE } from "../../database/key-tables.js";
 import type { Database } from "../connection.js";
 import { literalOf } from "../dialect.js";
-import { EXPLICIT_NOTE, TABLES } from "../schema.js";
+import { DEFAULT_SCHEMA, EXPLICIT_NOTE, TABLES } from "../schema.js";
 
 export const PRISMA_TABLE = "_prisma_migrations";
 export const DRIZZLE_TABLE = "__drizzle_migrations";
@@ -53,6 +53,18 @@ export async function surveyOf(runner: Runner, schema: string | undefined): Prom
     return tables.some((table) => table.name === name && table.schema === schema);
   };
   return { tables, markers: ofKind("marker"), home, decisions, names: TABLES.filter(has) };
+}
+
+/**
+ * The schema of an adapter without the option. It is undefined if the search path has an installation, or begins with a schema other than
+ * `public`, which may belong to a tenant. For a role named like the default, that schema would hide the role's tables in `public`.
+ */
+export async function defaultSchemaIn(runner: Runner): Promise<string | undefined> {
+  const { names, markers, home } = await surveyOf(runner, undefined);
+  const isMoved = markers.some(({ isVisible, note }) => isVisible && note !== DEFAULT_SCHEMA);
+  if (names.length > 0 || isMoved || home?.schema !== "public") return undefined;
+  const { rows } = await runner.run("select current_user::text as role");
+  return rows[0]?.role === DEFAULT_SCHEMA ? undefined : DEFAULT_SCHEMA;
 }
 
 function foundIn({ name, schema, quoted, visible, note }: Readonly<Record<string, unknown>>): Found {

@@ -159,6 +159,8 @@ function projectOn({ url, env }: Database) {
 /** Resolves with the warnings of an application that lacks the option `schema`. */
 async function useWithoutSchema({ url }: Database, clientOf = (pool: Pool): object => pool): Promise<string[]> {
   const pool = new Pool({ connectionString: url });
+  // The default of 0.11.0 began an installation in `public`.
+  await pool.query("create table if not exists public.ayes_decisions (txn text primary key, said text not null)");
   const warnings: string[] = [];
   const log = ({ event, says }: LogEntry) => void (event === "store-schema" && warnings.push(says));
   const app = await joinDatabases({ db: postgres(clientOf(pool) as Pool) }, { log });

@@ -24,7 +24,12 @@ import { takeWarning } from "../warnings.js";
 const JOB_TABLES = "ayes_jobs, ayes_job_leases, ayes_job_queues, ayes_migrations";
 
 t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
-  const newDatabase = await startDatabases(t);
+  const create = await startDatabases(t);
+  const newDatabase: typeof create = async (t) => {
+    const database = await create(t);
+    await database.beginInPublic();
+    return database;
+  };
 
   const withKeys = async (pool: Pool, store: (scene: Scene) => Promise<void>): Promise<string> => {
     const engine = await openSqlEngine({ db: postgres(pool) }, {});

@@ -24,7 +24,7 @@ async function use(stores: Stores): Promise<void> {
 /** The first error has the whole migration. */
 async function migrate(t: Test, stores: () => Stores, run: (text: string) => Promise<unknown>): Promise<void> {
   const refusal = await use(stores()).catch((error: AyesError) => error);
-  const [text = ""] = /create table (?:if not exists )?\S*ayes_.*/s.exec(refusal?.message ?? "") ?? [];
+  const [text = ""] = /create (?:schema|table) (?:if not exists )?\S*ayes.*/s.exec(refusal?.message ?? "") ?? [];
   t.match(text, /ayes_decisions.*ayes_keys/s);
   await run(text);
   await t.resolves(use(stores()));

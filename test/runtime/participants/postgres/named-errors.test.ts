@@ -50,7 +50,7 @@ t.test("errors name their database", { skip: NO_POSTGRES }, async (t) => {
     await owner.query("revoke create on schema public from public");
     await t.rejects(join({ orders: postgres(poolWith({ user: "clerk" })) }), {
       code: "invalid",
-      message: /^database "orders" has no table ayes_decisions, .*permission denied.*\. Run this SQL .*: create table/,
+      message: /^database "orders" has no table ayes_decisions, .*permission denied.*\. Run this SQL .*: create schema/,
     });
   });
 

@@ -83,7 +83,7 @@ for (const kind of KINDS) {
     await both.transaction(async (t) => void (await (await t.join("orders")).query("delete from orders")));
     t.same([await rows("select * from orders"), stock.committed.size], [[], 2], "each of them alone");
     // What was ruled out stays for a while, so that no late commit follows.
-    const table = "select txn from ayes_decisions where said not like 'aborted%'";
+    const table = `select txn from ${kind === "PostgreSQL" ? "" : "ayes."}ayes_decisions where said not like 'aborted%'`;
     await until("all commits are forgotten", async () => (await rows(table)).length === 1);
     t.same(await rows(table), [{ txn: "scope" }]);
 

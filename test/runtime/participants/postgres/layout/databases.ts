@@ -3,6 +3,7 @@
 import { Pool, type PoolConfig } from "pg";
 import type { Log } from "../../../../../runtime/api/log.js";
 import { postgres } from "../../../../../runtime/client.js";
+import { decisionTableIn } from "../../../../../runtime/participants/postgres/schema.js";
 import { runAyes } from "../../../../cli/ayes.js";
 import { join } from "../../../../fixture.js";
 import { PostgresServer } from "../../../../servers/postgres-server.js";
@@ -49,6 +50,8 @@ export async function startDatabases(root: Test, settings = {}) {
         t.teardown(() => app.close());
         return app;
       },
+      /** Begins an installation in `public`, as the default of 0.11.0 did. */
+      beginInPublic: () => query(decisionTableIn("public.", false).join()),
       /** The schemas that have a table, sequence or function of Ayes. */
       async schemas(): Promise<string[]> {
         const rows = await query(`select nspname from pg_namespace n

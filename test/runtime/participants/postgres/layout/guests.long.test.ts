@@ -67,6 +67,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   const withOldFunction = async (t: Test) => {
     const database = await create(t);
+    await database.beginInPublic();
     const app = await database.join();
     await app.send("creates-the-tables", 0);
     await app.close();
@@ -77,6 +78,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   for (const schema of [undefined, "jobs"]) {
     await t.test(`the functions of this release in the schema ${schema ?? "public"}`, async (t) => {
       const database = await create(t);
+      if (!schema) await database.beginInPublic();
       await (await database.join(schema)).send("creates-the-tables", 0);
       if (schema) await database.query(`grant usage on schema ${schema} to public`);
       t.same(await exploitable(database, schema ?? "public"), []);

@@ -49,6 +49,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
 
   await t.test("processes without the option fail after the move", async (t) => {
     const db = await create(t);
+    await db.beginInPublic();
     const options = { aborts: "throw", log: quiet } as const;
     const starts = [
       () => old.join({ db: old.postgres(db.pool) }, options),
@@ -107,6 +108,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
 
   await t.test("a database that only decides gets no tables for keys", async (t) => {
     const db = await create(t);
+    await db.beginInPublic();
     await postgres(db.pool, { decides: true }).scope();
     t.match(await db.ayes(await commandIn(db.join("ayes"))), { code: 0 });
     t.same(await db.tablesIn("ayes"), ["ayes_decisions"]);
@@ -114,6 +116,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
 
   await t.test("the printed script moves the tables too", async (t) => {
     const [empty, db] = [await create(t), await create(t)];
+    await db.beginInPublic();
     await (await db.join(undefined, {}, quiet)).put("a", 1);
     await db.query((await empty.ayes("migrate --schema ayes --print")).out);
     t.equal((await (await db.join("ayes")).get("a")).value, 1);
@@ -121,6 +124,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
 
   await t.test("a prepared transaction that has written keys prevents the move, and nothing changes", async (t) => {
     const db = await create(t);
+    await db.beginInPublic();
     await (await db.join()).put("a", 1);
     await db.query("begin; delete from ayes_keys; prepare transaction 'stuck'");
     t.match(await db.ayes("migrate --schema ayes"), { code: 1, err: /Nothing was changed.*ayes doubt/s });

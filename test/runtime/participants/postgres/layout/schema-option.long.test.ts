@@ -4,11 +4,13 @@ import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { type AyesError, mysql, pglite, postgres, sqlite } from "../../../../../runtime/client.js";
+import { EXPLICIT_NOTE } from "../../../../../runtime/participants/postgres/schema.js";
 import { connect, join, open } from "../../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../../../servers/pglite-folder.js";
 import { NO_POSTGRES } from "../../../../servers/postgres-server.js";
 import { t } from "../../../../tap.js";
+import { NO_HISTORY, released } from "../../../released.js";
 import { firstJob, startDatabases, TABLES } from "./databases.js";
 
 t.test("other databases and unusable names are refused", async (t) => {
@@ -125,6 +127,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await t.test(`without the option, it warns once that ${says.source} the schema`, async (t) => {
       const db = await create(t);
       await db.query(setup);
+      await db.beginInPublic();
       const entries: LogEntry[] = [];
       const log = (entry: LogEntry) => void (entry.event === "store-schema" && entries.push(entry));
       await using _ = await open({ temporary: true, replicas: 1, log, stores: { db: postgres(db.pool) } });
@@ -138,7 +141,9 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("without a log, the warning is a process warning", async (t) => {
     const db = await create(t);
-    await db.join("ayes");
+    await db.beginInPublic();
+    await db.query("create schema ayes create table ayes_decisions ()");
+    await db.query(`comment on table ayes.ayes_decisions is '${EXPLICIT_NOTE}'`);
     const emitted = t.capture(process, "emitWarning");
     await db.join();
     await db.join();
@@ -149,16 +154,16 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("commands take --schema, and say where the tables are", async (t) => {
     const db = await create(t);
-    await (await db.join("ayes")).put("a", 1);
+    await (await db.join("jobs")).put("a", 1);
     for (const command of ["get a", "exec keys", "repl", "export", "import", "jobs", "jobs send mails 1", "doubt"]) {
-      const said = { code: 2, err: /has them in the schema "ayes".*--schema ayes/ };
-      t.match(await db.ayes(command, { AYES_URL: `${db.url}&schema=ayes` }), said, command);
+      const said = { code: 2, err: /has them in the schema "jobs".*--schema jobs/ };
+      t.match(await db.ayes(command, { AYES_URL: `${db.url}&schema=jobs` }), said, command);
       const err = command === "import" ? /^warning: the input is empty.*\n$/ : /^$/;
-      t.match(await db.ayes(`${command} --schema ayes`), { code: 0, err }, command);
+      t.match(await db.ayes(`${command} --schema jobs`), { code: 0, err }, command);
     }
-    t.match(await db.ayes("get a", { AYES_SCHEMA: "ayes" }), { code: 0, out: "1\n" });
-    t.match(await db.ayes("jobs --schema typo"), { code: 2, err: /has them in the schema "ayes"/ });
-    t.same(await db.schemas(), ["ayes"]);
+    t.match(await db.ayes("get a", { AYES_SCHEMA: "jobs" }), { code: 0, out: "1\n" });
+    t.match(await db.ayes("jobs --schema typo"), { code: 2, err: /has them in the schema "jobs"/ });
+    t.same(await db.schemas(), ["jobs"]);
     for (const command of [
       "get a -u sqlite://shop.db",
       "repl http://127.0.0.1:1",
@@ -166,7 +171,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       "verify .",
       "compact .",
     ]) {
-      t.match(await db.ayes(`${command} --schema ayes`), { code: 2, err: /only with a PostgreSQL URL/ }, command);
+      t.match(await db.ayes(`${command} --schema jobs`), { code: 2, err: /only with a PostgreSQL URL/ }, command);
     }
   });
 
@@ -175,7 +180,52 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await db.query("create schema tenant");
     await (await db.join(undefined, { options: "-c search_path=tenant" })).put("a", 1);
     t.match(await db.ayes("put a 2"), { code: 0, err: /warning: .*in the schema "tenant"/ });
-    t.same(await db.schemas(), ["public", "tenant"]);
+    t.same(await db.schemas(), ["ayes", "tenant"]);
+  });
+
+  await t.test(
+    "without the option, all processes and commands share one installation in the schema ayes",
+    async (t) => {
+      const db = await create(t);
+      await db.query("alter default privileges in schema public grant all on tables to clerk");
+      const apps = await Promise.all([undefined, undefined, "ayes", undefined].map((schema) => db.join(schema)));
+      await Promise.all(apps.map((app) => app.transaction((t) => t.add("count", 1))));
+      t.match(await db.ayes("get count"), { code: 0, out: "4\n", err: /^$/ });
+      t.same([await db.schemas(), await db.tablesIn("public")], [["ayes"], []]);
+      await t.rejects(db.poolOf({ user: "clerk" }).query("select from ayes.ayes_keys"), /permission denied/);
+      await db.query("drop schema ayes cascade");
+      t.match(await db.ayes("migrate"), { code: 0 }, "it can be created again");
+      t.same(await db.tablesIn("ayes"), TABLES);
+    },
+  );
+
+  await t.test("a process of 0.11.0 cannot begin a second installation", { skip: NO_HISTORY }, async (t) => {
+    const [db, old] = [await create(t), await released()];
+    await (await db.join()).put("a", 1);
+    await t.rejects(old.join({ db: old.postgres(db.pool) }), { code: "invalid", message: /schema: "ayes"/ });
+    t.same(await db.schemas(), ["ayes"]);
+  });
+
+  await t.test("an installation in public stays there, also for a printed migration", async (t) => {
+    const [db, empty] = [await create(t), await create(t)];
+    await db.beginInPublic();
+    await (await db.join()).put("a", 1);
+    t.match(await db.ayes("migrate"), { code: 0 });
+    await t.rejects(db.query((await empty.ayes("migrate --print")).out), /are in the schema public/);
+    t.same(await db.schemas(), ["public"]);
+  });
+
+  await t.test("the default is refused next to an installation that the option has placed", async (t) => {
+    const db = await create(t);
+    await db.join("jobs");
+    await t.rejects(db.join(), { code: "invalid", message: /schema "jobs".*separate installation/ });
+    t.same(await db.schemas(), ["jobs"]);
+  });
+
+  await t.test("the schema ayes never hides the tables of a role of that name", async (t) => {
+    const db = await create(t);
+    await (await db.join(undefined, { user: "ayes" })).put("a", 1);
+    t.same(await db.schemas(), ["public"]);
   });
 });
 
