@@ -109,9 +109,15 @@ async function banner(
   { served, taken }: { served: Serving; taken: boolean },
 ): Promise<string[]> {
   const status = await cluster.status();
+  const { accessWithoutTokens, canNameUsers } = await import("../../runtime/server/access/local-users.js");
+  const { requiresTokens } = await import("../../runtime/engines/cluster/data-folder/token-file.js");
+  const isOpen = !canNameUsers() && !requiresTokens(status.data);
   const port = taken ? ` (${DEFAULT_PORT} is in use)` : "";
   return [
     `${nodesIn(status)}; data in ${status.data}; dashboard at ${served.url}/${port}`,
+    ...(isOpen
+      ? [`The port is open to this computer: ${accessWithoutTokens(true)}. \`ayes token add\` closes it.`]
+      : []),
     ...status.nodes
       .filter(({ state }) => state !== "up")
       .map((node) => `warning: ${node.id} ${node.state}: ${whyAway(node)}`),

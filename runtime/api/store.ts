@@ -65,6 +65,11 @@ export type StoreClearOptions = Omit<StoreFunctionOptions, "id" | "keepMs">;
 /** Options of `dashboard()`. */
 export type DashboardOptions = {
   /**
+   * Your login check, which runs for every request. Only `true` lets the request in. Return a `Response` to answer the request
+   * yourself, for example with a redirect to your login page. Anything else gets 403.
+   */
+  authorize(request: Global<"Request">): Authorization | Promise<Authorization>;
+  /**
    * The path of the dashboard in the requests that the handler receives, such as `"/admin/ayes"`. Leave it out if your
    * framework removes that prefix. Default: `"/"`.
    */
@@ -73,10 +78,12 @@ export type DashboardOptions = {
   readOnly?: boolean | undefined;
 };
 
+type Authorization = boolean | Global<"Response">;
+
 /** An instance of a global class. The type also compiles in a project that has neither the DOM's nor Node's type definitions. */
 type Global<Name extends string> = typeof globalThis extends Record<Name, { prototype: infer Known }> ? Known : unknown;
 
-/** Serves the dashboard's page and its HTTP API. It does not authenticate anyone, so put it behind your own login. */
+/** Serves the dashboard's page and its HTTP API. */
 export type DashboardHandler = (request: Global<"Request">) => Promise<Global<"Response">>;
 
 /** The argument `t` of a transaction function in a `Store`: a `Transaction` without attached folders. */
@@ -172,10 +179,10 @@ export interface Store<Joined = NoStores, Mode extends Aborts = "throw">
    */
   uploads(name: string, storage: UploadStorage, options?: UploadsOptions): Uploads;
   /**
-   * Returns a Fetch-style handler that serves the dashboard, its HTTP API and `/metrics` below `base`. **It does not
-   * authenticate anyone**, so put it behind your own login. It refuses cross-site requests.
+   * Returns a Fetch-style handler that serves the dashboard, its HTTP API and `/metrics` below `base`. It serves only the
+   * requests that `authorize` lets in, and refuses cross-site requests.
    */
-  dashboard(options?: DashboardOptions): DashboardHandler;
+  dashboard(options: DashboardOptions): DashboardHandler;
   /** Like `close()`, but hands back the jobs that are still running at the deadline. */
   close(options: CloseOptions): Promise<void>;
   /** Waits for running jobs, then stops all background work. Pools that you passed in stay open. */

@@ -84,7 +84,7 @@ export type StoreOptions = {
   /** The meter of another store, if this store is only a view of it. */
   meter?: AttemptMeter | undefined;
   /** Implements `dashboard()`. The server is a higher layer, so the package's entry passes it in. */
-  dashboard?: (store: EngineStore, engine: Engine, options?: DashboardOptions) => DashboardHandler;
+  dashboard?: (store: EngineStore, engine: Engine, options: DashboardOptions) => DashboardHandler;
 };
 
 export class EngineStore extends ReadMethods implements ReturningStore {
@@ -191,7 +191,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     return this.#keyed.outcome(txn);
   }
 
-  dashboard(options?: DashboardOptions): DashboardHandler {
+  dashboard(options: DashboardOptions): DashboardHandler {
     if (this.#dashboard) return this.#dashboard(this, this.#engine, options);
     throw new AyesError("invalid", "dashboard() works only on the result of join(), open() or connect()");
   }

@@ -23,7 +23,7 @@ if (browser) {
     }
     await send(30);
     await mails.drain(() => Promise.reject(new Error("connection refused")), { backoffMs: 1e8 });
-    const origin = await serveMounted(t, { ops: app.dashboard({ base: "/ops" }) });
+    const origin = await serveMounted(t, { ops: app.dashboard({ authorize: () => true, base: "/ops" }) });
     const visit = await Visit.beginAt(browser, `${origin}/ops/`, 390);
 
     await visit.open("overview");

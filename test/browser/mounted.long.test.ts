@@ -18,9 +18,9 @@ if (browser) {
   const app = await join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) });
   const cluster = await open({ temporary: true, replicas: 1 });
   const handlers: Record<string, DashboardHandler> = {
-    ops: app.dashboard({ base: "/ops" }),
-    view: app.dashboard({ base: "/view", readOnly: true }),
-    cluster: cluster.dashboard({ base: "/cluster" }),
+    ops: app.dashboard({ authorize: () => true, base: "/ops" }),
+    view: app.dashboard({ authorize: () => true, base: "/view", readOnly: true }),
+    cluster: cluster.dashboard({ authorize: () => true, base: "/cluster" }),
   };
   let isSignedIn = true;
   t.teardown(() => Promise.all([app.close(), cluster.close()]));

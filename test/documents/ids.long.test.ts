@@ -247,7 +247,7 @@ async function inCluster(t: Test): Promise<Engine & { url: string }> {
 
 function withDashboard(t: Test, app: ReturningStore, family: Engine["family"]): Engine {
   t.teardown(() => app.close());
-  return { app, family, http: app.dashboard() };
+  return { app, family, http: app.dashboard({ authorize: () => true }) };
 }
 
 /** No test can set the clock of a database, so the expiries move instead. */

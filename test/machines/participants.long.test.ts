@@ -244,7 +244,9 @@ t.test("a participant does not deny a retry that has committed under an idempote
   const headers = { "idempotency-key": "order" };
   const body = JSON.stringify({ operations: [{ op: "add", key: "paid", delta: 1 }], ...GENEROUS });
   const pay = () =>
-    cluster.dashboard()(new Request("http://127.0.0.1/v1/transactions", { method: "POST", headers, body }));
+    cluster.dashboard({ authorize: () => true })(
+      new Request("http://127.0.0.1/v1/transactions", { method: "POST", headers, body }),
+    );
   await cluster.validate("E", { rule: "no-next" });
   t.equal((await pay()).status, 409);
   t.equal((await pay()).status, 200);

@@ -15,7 +15,7 @@ async function main() {
   const { outcome } = await cluster.put("a", 1);
   await cluster.constrain("orders/", { shape: { type: "object" } });
   const misfit = await cluster.put("orders/1", 7);
-  const dashboard = cluster.dashboard();
+  const dashboard = cluster.dashboard({ authorize: () => true });
   const page = await dashboard(new Request("http://shop.test/", { headers: { accept: "text/html" } }));
   const [, script] = /src="\\.([^"]+)"/.exec(await page.text());
   const statuses = [];

@@ -29,7 +29,7 @@ t.test("the package and its dependencies take at most 50 MB", async (t) => {
 const APPLICATION = `import { join, open, sqlite } from "ayes";
 import Database from "${import.meta.resolve("libsql")}";
 const app = await join({ db: sqlite(() => new Database("app.db")) }, { aborts: "throw" });
-const dashboard = app.dashboard();
+const dashboard = app.dashboard({ authorize: () => true });
 const mails = app.queue("mails");
 await mails.send("tea");
 await mails.drain((job) => job.transaction(async (t) => t.put("mailed", job.data)));

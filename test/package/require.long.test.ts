@@ -49,7 +49,7 @@ test.each(Object.entries({
     expect(await app.metrics()).toContain("ayes_");
     for (const path of ["", "v1/jobs", "v1/openapi.json"]) {
       const request = new Request("http://localhost/" + path, { headers: { accept: path ? "*/*" : "text/html" } });
-      expect((await app.dashboard()(request)).status).toBe(200);
+      expect((await app.dashboard({ authorize: () => true })(request)).status).toBe(200);
     }
     if (!app.constrain) return;
     await app.constrain("orders/", { shape: { type: "object" } });

@@ -95,13 +95,14 @@ export const tokens: Check = {
   look: async ({ folder, host }) => {
     const { readTokenFile, tokensPath } = await import("../../../runtime/engines/cluster/data-folder/token-file.js");
     const { tokens: made, anonymous, isLost } = readTokenFile(tokensPath(folder));
+    const { accessWithoutTokens } = await import("../../../runtime/server/access/local-users.js");
     const data = `--data ${shellWord(folder)}`;
     if (made.length === 0) {
       const fix = `ayes token add NAME --role admin ${data}`;
       if (isLost) return [{ says: "tokens.json is missing, so every client is refused", fix }];
       if (!isLoopback(host)) return [{ says: `other computers can reach ${host}, but no token exists`, fix }];
       if (anonymous === "refused") return [{ says: "the last token was removed, so every client is refused", fix }];
-      return [{ says: "no tokens exist, so every user of this computer has full access" }];
+      return [{ says: `no tokens exist, so ${accessWithoutTokens(anonymous === "allowed")}` }];
     }
     const findings = made.flatMap(({ name, role, prefixes = [], expiresAt }) => {
       if (expiresAt === undefined) return [];

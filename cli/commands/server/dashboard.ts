@@ -17,7 +17,8 @@ import { readTextFile } from "../../terminal/text-file.js";
 import { endsWithTerminal, type LogFlags, logTo, ServiceLog, withLog } from "./log.js";
 import { type PlaceFlags, placeIn, withTls } from "./up.js";
 
-type DashboardFlags = LogFlags & PlaceFlags & { url?: string; readOnly?: boolean; tokenFile?: string; json?: boolean };
+type DashboardFlags = LogFlags &
+  PlaceFlags & { url?: string; readOnly?: boolean; tokenFile?: string; allowAnonymous?: boolean; json?: boolean };
 
 /** Not the port of a cluster, to which commands connect by default. */
 const DASHBOARD_PORT = 7412;
@@ -36,10 +37,8 @@ export function addDashboard(program: Command): void {
   withSchema(command)
     .option("--read-only", "refuse all changes and write nothing, so that a read-only database role is enough")
     .option("--port <port>", `HTTP port, or 0 for any free port (default: ${DASHBOARD_PORT})`, port)
-    .option(
-      "--token-file <file>",
-      "require a token from this tokens.json, which `ayes token add --data FOLDER` writes",
-    );
+    .option("--token-file <file>", "require a token from this tokens.json, which `ayes token add --data FOLDER` writes")
+    .option("--allow-anonymous", "serve every user of this computer without a token, as an admin");
   withLog(withCertificates(withTls(command)), "info")
     .option("--json", "print the ready line as JSON")
     .examples(
@@ -51,7 +50,9 @@ export function addDashboard(program: Command): void {
 }
 
 async function dashboard(flags: DashboardFlags): Promise<number> {
-  const { readOnly = false, json = false } = flags;
+  const { readOnly = false, allowAnonymous = false, json = false } = flags;
+  if (allowAnonymous && flags.tokenFile !== undefined)
+    throw new Problem("pass either --token-file or --allow-anonymous");
   const url = placeOf(flags.url);
   if (!isStoreUrl(url)) {
     const own = `A cluster serves its own dashboard, at ${new URL(url).origin}. Open that address in a browser`;
@@ -74,7 +75,10 @@ async function dashboard(flags: DashboardFlags): Promise<number> {
   const store = new EngineStore(engine, { log });
   try {
     await requireTables(engine);
-    const serving = await serveDashboard({ store, engine, readOnly, name: nameOf(url) }, { place, tokenFile, log });
+    const serving = await serveDashboard(
+      { store, engine, readOnly, name: nameOf(url) },
+      { place, tokenFile, allowAnonymous, log },
+    );
     const stopping = stopSignal(endsWithTerminal() ? undefined : ["SIGINT", "SIGTERM"]);
     process.stdout.write(json ? `${jsonLine({ ready: serving.url })}\n` : `ready ${serving.url}\n`);
     await stopping;

@@ -20,8 +20,6 @@ type TokenFlags = OutputFlags & { data?: string };
 type AddFlags = TokenFlags & { role: Role; prefix?: readonly string[]; expires?: number };
 type RemoveFlags = TokenFlags & { allowAnonymous?: boolean };
 
-const OPEN = "every user of this computer has full access";
-
 const ABOUT = [
   "Once a token was added, every client needs one, even on this computer and after the last token is removed. " +
     "Changes take effect immediately, without a restart. Removing a token also ends the requests that use it. " +
@@ -62,7 +60,7 @@ export function addToken(program: Command): void {
   part("list", "list the tokens, without their secrets").runs(listTokens);
   part("remove", "revoke a token")
     .argument("[name]", "the token's name")
-    .option("--allow-anonymous", "when no token is left: serve every user of this computer again, as an admin")
+    .option("--allow-anonymous", "when no token is left: serve every user of this computer, as an admin")
     .runs(removeToken);
 }
 
@@ -92,6 +90,7 @@ async function warnIfNoCluster(folder: string): Promise<void> {
 }
 
 async function listTokens(flags: TokenFlags): Promise<number> {
+  const { accessWithoutTokens } = await import("../../../runtime/server/access/local-users.js");
   const { readTokenFile, tokensPath } = await import("../../../runtime/engines/cluster/data-folder/token-file.js");
   const { requireFolder } = await import("../../../runtime/server/access/token-desk.js");
   const folder = folderOf(flags);
@@ -102,7 +101,7 @@ async function listTokens(flags: TokenFlags): Promise<number> {
   else if (tokens.length > 0) process.stdout.write(`${tableOf(view, tokens)}\n`);
   else if (!view.quiet)
     process.stderr.write(
-      `${isLost ? "tokens.json is missing" : "no tokens exist"}, so ${anonymous === "refused" ? closedText(folder) : OPEN}\n`,
+      `${isLost ? "tokens.json is missing" : "no tokens exist"}, so ${anonymous === "refused" ? closedText(folder) : accessWithoutTokens(anonymous === "allowed")}\n`,
     );
   return EXIT.done;
 }
@@ -116,8 +115,9 @@ async function removeToken(name: string | undefined, flags: RemoveFlags): Promis
     return EXIT.done;
   };
   if (flags.allowAnonymous) {
+    const { accessWithoutTokens } = await import("../../../runtime/server/access/local-users.js");
     await desk.allowAnonymous(folder, name);
-    return answer(`no token is left or required, so ${OPEN}, and so has every client of a proxy on it`);
+    return answer(`no token is left or required, so ${accessWithoutTokens(true)}`);
   }
   if (name === undefined) throw new Problem("pass the name of the token to remove. `ayes token list` shows the names");
   const others = await desk.removeToken(folder, name);

@@ -25,6 +25,7 @@ export class Tokens {
   #failure: string | undefined;
   /** Only a file that allows anonymous clients resets this, so deleting or emptying the file opens nothing. */
   #isClosed = false;
+  #allowsAnonymous = false;
   #warning: string | undefined;
 
   /** Throws when the file cannot be used. Without a `path`, there are no tokens. */
@@ -38,6 +39,11 @@ export class Tokens {
   get areRequired(): boolean {
     this.#refresh();
     return this.#isClosed || this.#failure !== undefined;
+  }
+
+  /** Whether an operator has allowed every user of the machine. */
+  get allowsAnonymous(): boolean {
+    return !this.areRequired && this.#allowsAnonymous;
   }
 
   /** Why every client is refused, if the reason is a missing file. */
@@ -118,6 +124,7 @@ export class Tokens {
     if (this.#path === undefined) return;
     const { tokens, anonymous } = readTokenFile(this.#path);
     this.#tokens = kept(this.#tokens, tokens);
+    this.#allowsAnonymous = anonymous === "allowed";
     if (anonymous !== undefined) this.#isClosed = anonymous === "refused";
   }
 

@@ -57,6 +57,7 @@ export function publicApp({ names, authenticator, isReady, chaos, offer, appFor,
   mountHealth(app, isReady);
   app.get("/", (request, next) => pages?.index(request) ?? next());
   pages?.mount(app);
+  app.use((request, next) => authenticator.identify(request.env.incoming)?.then(next) ?? next());
   mount(app, sessionRoutes, { authenticator, chaos, offer });
   app.all("*", (request) => {
     const { incoming, outgoing } = request.env;

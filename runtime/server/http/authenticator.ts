@@ -7,6 +7,7 @@ import { EVERYTHING, type Grant } from "../../engines/calls/roles.js";
 import type { Token } from "../../engines/cluster/data-folder/token-file.js";
 import { clientFailure } from "../../network/certificate-failures.js";
 import { withAdvice } from "../../support/text.js";
+import { accessWithoutTokens, type LocalUsers } from "../access/local-users.js";
 import { Sessions } from "../access/sessions.js";
 import type { Tokens } from "../access/tokens.js";
 import { Tries } from "../access/tries.js";
@@ -24,6 +25,8 @@ export type AuthenticatorOptions = {
   cluster: string;
   /** Other computers reach the server. Then a token is always needed, also when the last one was removed. */
   isPublic: boolean;
+  /** Who is served while no token is required. */
+  users: LocalUsers;
   /** The server's certificate. If it is mutual, a client's certificate takes the place of a token. */
   certificate?: Certificate | undefined;
   log?: Log | undefined;
@@ -37,7 +40,8 @@ const WARN_EVERY_MS = 60_000;
 const REQUIREMENTS = {
   certificate: "clients need a certificate from the cluster's certificate authority",
   token: "clients need a token",
-  nothing: "no token is required: every user of this computer, and every client of a proxy on it, has full access",
+  user: `no token is required: ${accessWithoutTokens(false)}`,
+  nothing: `no token is required: ${accessWithoutTokens(true)}`,
 };
 
 export class Authenticator {
@@ -45,6 +49,7 @@ export class Authenticator {
   readonly sessions = new Sessions();
   readonly #tokens: Tokens;
   readonly #isPublic: boolean;
+  readonly #users: LocalUsers;
   readonly #mutual: Certificate | undefined;
   readonly #tries = new Tries();
   readonly #lasting = new Set<Lasting>();
@@ -52,18 +57,24 @@ export class Authenticator {
   #logged: string | undefined;
   #warnedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(tokens: Tokens, { cluster, isPublic, certificate, log }: AuthenticatorOptions) {
+  constructor(tokens: Tokens, { cluster, isPublic, users, certificate, log }: AuthenticatorOptions) {
     this.cookie = cookieName(cluster);
     this.#tokens = tokens;
     this.#isPublic = isPublic;
+    this.#users = users;
     this.#mutual = certificate?.isMutual ? certificate : undefined;
     this.#log = log;
+  }
+
+  /** Must have ended before `authenticate` is called for a connection. */
+  identify({ socket }: IncomingMessage): Promise<void> | undefined {
+    return this.#users.serves(socket) || this.#mutual || !this.#isOpen ? undefined : this.#users.identify(socket);
   }
 
   /** Programs send a token; a page has a cookie once its user has signed in. Throws as `clientWith`. */
   authenticate(incoming: IncomingMessage): Client {
     if (this.#mutual) return certifiedClient(incoming.socket, this.#mutual);
-    if (this.#isOpen) return { grant: EVERYTHING, isValid: () => this.#isOpen };
+    if (this.#isOpen) return this.#localClient(incoming.socket);
     this.#requireFile();
     const secret = /^Bearer +(\S+)$/i.exec(incoming.headers.authorization ?? "")?.[1];
     if (secret !== undefined) return this.clientWith(secret, incoming);
@@ -73,6 +84,11 @@ export class Authenticator {
     const isValid = (): boolean => !!token && this.sessions.tokenOf(session) === token && this.#tokens.holds(token);
     if (token && isValid()) return { grant: token, token, isValid };
     throw unauthenticated("your session has ended");
+  }
+
+  #localClient(socket: Socket): Client {
+    if (!this.#users.serves(socket)) throw unauthenticated(this.#users.refusal);
+    return { grant: EVERYTHING, isValid: () => this.#isOpen && this.#users.serves(socket) };
   }
 
   /** Throws `unauthenticated` or `too-many-tries`, with the headers that go with them. */
@@ -115,7 +131,8 @@ export class Authenticator {
   }
 
   #logRequirement(): void {
-    const requires = (this.#mutual && "certificate") ?? (this.#isOpen ? "nothing" : "token");
+    const withoutTokens = this.#users.servesEveryone ? "nothing" : "user";
+    const requires = (this.#mutual && "certificate") ?? (this.#isOpen ? withoutTokens : "token");
     const { loss } = this.#tokens;
     const says = loss ? withAdvice(loss.detail, loss.next) : REQUIREMENTS[requires];
     if (says !== this.#logged) this.#log?.({ level: loss ? "warn" : "info", event: "access", says, requires });
@@ -124,7 +141,7 @@ export class Authenticator {
 
   #requireFile(): void {
     const { loss } = this.#tokens;
-    if (loss) throw new HttpError(401, { code: "unauthenticated", ...loss }, { "www-authenticate": "Bearer" });
+    if (loss) throw unauthenticated(loss);
   }
 
   #warn(address = "an unknown address"): void {
@@ -152,8 +169,12 @@ function certifiedClient(socket: Socket, certificate: Certificate): Client {
   throw unauthenticated(withAdvice(reason, next), peer.name === undefined ? {} : { connection: "close" });
 }
 
-function unauthenticated(detail: string, headers: Record<string, string> = {}): HttpError {
-  return new HttpError(401, { code: "unauthenticated", detail }, { "www-authenticate": "Bearer", ...headers });
+function unauthenticated(
+  why: string | { detail: string; next: string },
+  headers: Record<string, string> = {},
+): HttpError {
+  const about = typeof why === "string" ? { detail: why } : why;
+  return new HttpError(401, { code: "unauthenticated", ...about }, { "www-authenticate": "Bearer", ...headers });
 }
 
 /** Each further try costs a connection. */

@@ -7,6 +7,7 @@ import { tokensPath } from "../../engines/cluster/data-folder/token-file.js";
 import type { History } from "../../engines/cluster/history/types.js";
 import { LINK_PATH } from "../../engines/remote/wire-format.js";
 import { isLoopback } from "../../support/loopback.js";
+import { LocalUsers } from "../access/local-users.js";
 import { requireCall } from "../access/rights.js";
 import { Tokens } from "../access/tokens.js";
 import { Room } from "../room/room.js";
@@ -85,10 +86,15 @@ export async function listenFirst(
   const { chaos, patienceMs = PATIENCE_MS, log } = options;
   const place = checkPlace(options, folder);
   const tokens = new Tokens(place.certificate?.isMutual ? undefined : tokensPath(folder), log);
+  const users = usersOf(tokens);
   const availability = new Availability(namesOf(place), reason);
   const server = serverOf(availability, place, options);
   const traffic = new HttpTraffic(() => links.size, log);
-  const links = acceptLinks(server, availability, traffic, place.certificate, options.onLine);
+  const links = acceptLinks(server, availability, traffic, {
+    certificate: place.certificate,
+    users,
+    onLine: options.onLine,
+  });
   traffic.attend(server);
   traffic.serves([...PATHS, ...HEALTH_PATHS, LINK_PATH]);
   if (log) server.once("close", logIncidents(log));
@@ -98,7 +104,13 @@ export async function listenFirst(
     const { cluster: name, delayMs } = await cluster.status();
     const isPublic = !isLoopback(place.host);
     tokens.noticeMark();
-    const authenticator = new Authenticator(tokens, { cluster: name, isPublic, certificate: place.certificate, log });
+    const authenticator = new Authenticator(tokens, {
+      cluster: name,
+      isPublic,
+      users,
+      certificate: place.certificate,
+      log,
+    });
     authenticator.follow(server, true);
     traffic.show(followEndings(server, place.certificate, tokens, log));
     const views = new Views(cluster, { chaos, patienceMs, extras, traffic, room });
@@ -121,7 +133,8 @@ export async function listenFirst(
 export async function servePast(history: History, options: PastOptions): Promise<Serving> {
   const { cluster, place: folder } = history.past;
   const place = checkPlace({ port: options.port }, folder);
-  const authenticator = new Authenticator(new Tokens(tokensPath(folder)), { cluster, isPublic: false });
+  const tokens = new Tokens(tokensPath(folder));
+  const authenticator = new Authenticator(tokens, { cluster, isPublic: false, users: usersOf(tokens) });
   const app = pastApp(history);
   const appFor = (grant: Grant) => {
     requireCall({ grant, chaos: false }, "log");
@@ -133,6 +146,12 @@ export async function servePast(history: History, options: PastOptions): Promise
   const listening = await listen(server, place);
   authenticator.follow(server);
   return { ...listening, close: () => endServer(server, new Set()) };
+}
+
+function usersOf(tokens: Tokens): LocalUsers {
+  const remedies =
+    "have that user create a token for you with `ayes token add NAME --role ROLE`, or allow every user of this machine with `ayes token remove --allow-anonymous`. Both commands take --data FOLDER";
+  return new LocalUsers(() => tokens.allowsAnonymous, remedies);
 }
 
 function pagesIn({ pages }: Pick<ServeOptions, "pages">): Pages | undefined {

@@ -7,6 +7,7 @@ import type { NodeId } from "../../../actors/transaction.js";
 import { CLIENT_HEADER, LINK_NAME, LINK_PATH } from "../../engines/remote/wire-format.js";
 import { clientFailure } from "../../network/certificate-failures.js";
 import { LINE_NAME, Line } from "../../network/connection.js";
+import type { LocalUsers } from "../access/local-users.js";
 import type { Availability, ServedCluster } from "./availability.js";
 import { refusalOfHead } from "./capacity.js";
 import type { Certificate } from "./certificate.js";
@@ -17,16 +18,20 @@ import { type Answer, answerToError, refusal } from "./protocol/answers.js";
 import { type Names, refusalOf } from "./protocol/guard.js";
 import { answerRaw } from "./protocol/raw-answer.js";
 
+const MACHINE_REMEDIES = "run all nodes as one user, or give each of them a certificate with --cert";
+
 /** Takes a line from another machine, and the node that its certificate names, if there is one. */
 export type OnLine = (line: Line, bearer: NodeId | undefined) => void;
 
-/** Returns the open links of a server, which change. Without `onLine`, no machine can dial it. */
+/** Without `onLine`, no machine can dial the server. Without a certificate, the machines are processes of its `users`. */
+type Machines = { certificate: Certificate | undefined; users: LocalUsers; onLine: OnLine | undefined };
+
+/** Returns the open links of a server, which change. */
 export function acceptLinks(
   server: Server,
   availability: Availability,
   traffic: Pick<HttpTraffic, "answered">,
-  certificate: Certificate | undefined,
-  onLine?: OnLine,
+  { certificate, users, onLine }: Machines,
 ): ReadonlySet<ServedLink> {
   const links = new Set<ServedLink>();
   const latestByClient = new Map<unknown, ServedLink>();
@@ -55,19 +60,32 @@ export function acceptLinks(
       forget();
     });
   };
+  const admitLine = async (incoming: IncomingMessage, head: Buffer, take: OnLine): Promise<void> => {
+    const { socket } = incoming;
+    if (!certificate) await users.identify(socket);
+    if (socket.destroyed) return;
+    if (certificate || users.serves(socket)) acceptLine(socket, head, certificate, take);
+    else refuse(incoming, socket, refusal(401, users.refusal.detail, MACHINE_REMEDIES));
+  };
+  const admitLink = async (incoming: IncomingMessage, head: Buffer): Promise<void> => {
+    const { socket } = incoming;
+    const before = availability.cluster;
+    if ("status" in before) return refuse(incoming, socket, before);
+    await before.authenticator.identify(incoming);
+    // The server may have begun to shut down meanwhile.
+    const { cluster } = availability;
+    if ("status" in cluster) refuse(incoming, socket, cluster);
+    else if (!socket.destroyed) accept(incoming, socket, head, cluster);
+  };
   server.on("upgrade", (incoming: IncomingMessage, socket: Duplex, head: Buffer) => {
     // No page of a browser can ask for such an upgrade, and between machines the certificate counts, not the host name.
     const isLine = onLine !== undefined && incoming.headers.upgrade === LINE_NAME;
     const refused = refusalOfHead(incoming) ?? (isLine ? undefined : refusalOfUpgrade(incoming, availability.names));
     if (refused) return refuse(incoming, socket, refused);
-    if (isLine) return acceptLine(incoming.socket, head, certificate, onLine);
-    const { cluster } = availability;
-    if ("status" in cluster) return refuse(incoming, socket, cluster);
-    try {
-      accept(incoming, socket, head, cluster);
-    } catch (error) {
-      refuse(incoming, socket, answerToError(errorForClient(error)));
-    }
+    // Node has removed its own listener, and the client can reset the connection while its user is looked up.
+    socket.on("error", () => socket.destroy());
+    const admitting = isLine ? admitLine(incoming, head, onLine) : admitLink(incoming, head);
+    admitting.catch((error: unknown) => refuse(incoming, socket, answerToError(errorForClient(error))));
   });
   return links;
 }

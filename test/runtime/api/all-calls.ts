@@ -66,7 +66,7 @@ const OF_CLUSTER: Omit<Calls<ReturningCluster>, "close"> = {
   status: (c) => c.status(),
   metrics: (c) => c.metrics(),
   keys: (c) => c.keys("a"),
-  dashboard: (c) => c.dashboard(),
+  dashboard: (c) => c.dashboard({ authorize: () => true }),
   locks: (c) => c.locks(),
   log: (c) => c.log("n2"),
   crash: (c) => c.crash("n2"),

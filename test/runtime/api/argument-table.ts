@@ -110,7 +110,7 @@ export const ofStore = (storage: object, staged: object): Rows<ayes.Store> & Tab
   schedule: [["nightly", "0 3 * * *", { name: "a", data: value() }]],
   unschedule: [["nightly", { name: "a" }]],
   work: [["idle", nothing, working()]],
-  dashboard: [[{ readOnly: true }]],
+  dashboard: [[{ authorize: () => true, readOnly: true }]],
 });
 
 export const ofCluster = (): Omit<Rows<ayes.Cluster>, keyof ayes.Store> => ({

@@ -32,7 +32,7 @@ t.test("keys take it, and their writes keep their order", async (t) => {
   t.equal((await app.get("a", { deadlineMs: MS })).value, 5);
   await app.transaction((t) => t.put("b", 1, { ttlMs: MS }), { id: "b", keepMs: 1000 * MS + 0.5, deadlineMs: MS });
   const request = new Request(`http://127.0.0.1/v1/keys/c?ttlMs=${MS}&deadlineMs=${MS}`, { method: "PUT", body: "1" });
-  t.equal((await app.dashboard()(request)).status, 200);
+  t.equal((await app.dashboard({ authorize: () => true })(request)).status, 200);
   t.same(await app.keys(), ["a", "b", "c"]);
 });
 

@@ -1,4 +1,4 @@
-/** The dashboard inside the application's web server: a Fetch-style handler that leaves authentication to the application. */
+/** The dashboard inside the application's web server: a Fetch-style handler for the requests that the application has authorized. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Socket } from "node:net";

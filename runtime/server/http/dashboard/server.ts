@@ -3,6 +3,7 @@
 import { FILES } from "#dashboard-page";
 import type { Log } from "../../../api/log.js";
 import type { Grant } from "../../../engines/calls/roles.js";
+import { LocalUsers } from "../../access/local-users.js";
 import { Tokens } from "../../access/tokens.js";
 import { publicApp } from "../app.js";
 import { Authenticator } from "../authenticator.js";
@@ -19,17 +20,31 @@ import type { Serving } from "../server.js";
 import { offerOf, routesOf, type Shown, storeApp } from "./store-app.js";
 
 /** With a `tokenFile`, every client needs a token, even after the last token was removed. */
-export type DashboardServerOptions = { place: CheckedPlace; tokenFile: string | undefined; log: Log };
+export type DashboardServerOptions = {
+  place: CheckedPlace;
+  tokenFile: string | undefined;
+  allowAnonymous: boolean;
+  log: Log;
+};
 
 const READY_WITHIN_MS = 2000;
+const REMEDIES =
+  "have that user start `ayes dashboard` with --token-file and give you a token, or with --allow-anonymous for every user of this machine";
 
 /** Rejects with `port-taken`. Closing the server leaves the store open. */
 export async function serveDashboard(shown: Shown, options: DashboardServerOptions): Promise<Serving> {
-  const { place, tokenFile, log } = options;
+  const { place, tokenFile, allowAnonymous, log } = options;
   const tokens = new Tokens(tokenFile, log);
   const cluster = `dashboard-${place.port}`;
   const { certificate } = place;
-  const authenticator = new Authenticator(tokens, { cluster, isPublic: tokenFile !== undefined, certificate, log });
+  const users = new LocalUsers(() => allowAnonymous, REMEDIES);
+  const authenticator = new Authenticator(tokens, {
+    cluster,
+    isPublic: tokenFile !== undefined,
+    users,
+    certificate,
+    log,
+  });
   const traffic = new HttpTraffic(() => 0, log);
   const apps = new WeakMap<Grant, HttpApp>();
   const appFor = (grant: Grant): HttpApp => {

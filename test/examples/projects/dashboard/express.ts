@@ -6,12 +6,12 @@ import { isAdmin } from "./login.js";
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
 const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+const dashboard = app.dashboard({
+  authorize: ({ headers, url }) => isAdmin(headers.get("cookie")) || Response.redirect(new URL("/login", url)),
+});
 
 const routes = express();
-routes.use("/admin", (request, response, next) =>
-  isAdmin(request.headers.cookie) ? next() : response.redirect("/login"),
-);
-routes.use("/admin/ayes", getRequestListener(app.dashboard(), { overrideGlobalObjects: false }));
+routes.use("/admin/ayes", getRequestListener(dashboard, { overrideGlobalObjects: false }));
 routes.use(express.json());
 
 routes.listen(Number(process.env.PORT ?? 3000));

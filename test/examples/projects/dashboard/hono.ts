@@ -6,10 +6,12 @@ import { isAdmin } from "./login.js";
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
 const app = await join({ db: postgres(pool, { schema: "ayes" }) });
-const dashboard = app.dashboard({ base: "/admin/ayes" });
+const dashboard = app.dashboard({
+  base: "/admin/ayes",
+  authorize: ({ headers, url }) => isAdmin(headers.get("cookie")) || Response.redirect(new URL("/login", url)),
+});
 
 const routes = new Hono();
-routes.use("/admin/*", async (c, next) => (isAdmin(c.req.header("cookie")) ? next() : c.redirect("/login")));
 routes.all("/admin/ayes/*", (c) => dashboard(c.req.raw));
 
 serve({ fetch: routes.fetch, port: Number(process.env.PORT ?? 3000) });

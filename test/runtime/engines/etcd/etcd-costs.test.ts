@@ -81,7 +81,7 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
       sorts += Number(body.includes("DESCEND"));
       return undefined;
     };
-    const ask = clientOf("http://localhost", app.dashboard());
+    const ask = clientOf("http://localhost", app.dashboard({ authorize: () => true }));
     t.match((await ask("GET", "/v1/queues")).body, { queues: [{ recent: { donePerMinute: 240 } }] });
     t.match((await ask("GET", "/v1/jobs/mails?state=done&limit=2")).body, { jobs: [{ data: 0 }, { data: 1 }] });
     t.equal(sorts, 0);

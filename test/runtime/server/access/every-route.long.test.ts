@@ -273,7 +273,12 @@ t.test("the dashboard of a database", async (t) => {
   const engine = await openSqlEngine({ shop: sqlite(() => new Database(join(folder, "shop.db"))) }, {});
   const store = new EngineStore(engine, {});
   await store.put("own/a", 1, GENEROUS);
-  const options = { place: checkPlace(place, data), tokenFile: tokensPath(data), log: () => undefined };
+  const options = {
+    place: checkPlace(place, data),
+    tokenFile: tokensPath(data),
+    allowAnonymous: false,
+    log: () => undefined,
+  };
   const dashboard = await serveDashboard({ store, engine, readOnly: false }, options);
   t.teardown(() => dashboard.close().then(() => store.close()));
   const { url, routes } = await listenerAt(dashboard.url);

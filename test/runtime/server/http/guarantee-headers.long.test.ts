@@ -24,7 +24,7 @@ const requestOf = (method: string, path: string, headers: Headers, body: Body) =
 const toServer = async (method: string, path: string, headers: Headers = {}, body?: Body) =>
   replyOf(await fetch(requestOf(method, path, headers, body)));
 const toDatabase: typeof toServer = async (method, path, headers = {}, body) =>
-  replyOf(await database.dashboard()(requestOf(method, path, headers, body)));
+  replyOf(await database.dashboard({ authorize: () => true })(requestOf(method, path, headers, body)));
 const PAYMENT = JSON.stringify({ operations: [{ op: "add", key: "paid", delta: 10 }] });
 const LARGE = randomBytes(200_000);
 

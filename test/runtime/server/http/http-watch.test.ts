@@ -97,7 +97,7 @@ t.test("streams resume while the cluster is busy, and their ids pass the changes
   const { position: first = "" } = await cluster.put("quiet", 1);
   const { position: last = "" } = await cluster.put("other", 1);
   await cluster.changes({ since: first, replica: "n1", ...GENEROUS });
-  const handler = cluster.dashboard();
+  const handler = cluster.dashboard({ authorize: () => true });
   const resume = (id: string) =>
     handler(new Request("http://localhost/v1/watch?prefix=quiet", { headers: { "last-event-id": id } }));
   const streams = await Promise.all(Array.from({ length: 150 }, () => resume(first)));

@@ -68,19 +68,19 @@ const ENGINES: Record<string, (t: Test) => Promise<{ app: App } & ReturnType<typ
   async "a client of a cluster"(t) {
     const app = await connect((await served(t, { temporary: true })).url as `http://${string}`);
     t.teardown(() => app.close());
-    return { app, ...clientOf(app.dashboard()) };
+    return { app, ...clientOf(app.dashboard({ authorize: () => true })) };
   },
   async SQLite(t) {
     const file = joinPath(temporaryFolder(t), "shop.db");
     const app = await join({ shop: sqlite(() => new Database(file)) });
     t.teardown(() => app.close());
-    return { app: app as unknown as App, ...clientOf(app.dashboard()) };
+    return { app: app as unknown as App, ...clientOf(app.dashboard({ authorize: () => true })) };
   },
   async etcd(t) {
     const server = await EtcdServer.start();
     const app = await connect(server.url() as EtcdUrl);
     t.teardown(() => app.close().then(() => server.stop()));
-    return { app: app as unknown as App, ...clientOf(app.dashboard()) };
+    return { app: app as unknown as App, ...clientOf(app.dashboard({ authorize: () => true })) };
   },
 };
 

@@ -65,7 +65,7 @@ t.test("a backlog can take half of the budget", async (t) => {
 t.test("unread streams of a mounted dashboard take no room from other requests", async (t) => {
   await using app = await open({ temporary: true, replicas: 1 });
   await app.put("large", "x".repeat(500_000));
-  const [dashboard, others] = [app.dashboard(), new Share()];
+  const [dashboard, others] = [app.dashboard({ authorize: () => true }), new Share()];
   t.teardown(() => others.end());
   others.hold(0.75 * MEMORY_BYTES - 2 * MIB);
   const get = (path: string, headers = {}) => dashboard(new Request(`http://localhost/v1/${path}`, { headers }));

@@ -49,7 +49,7 @@ t.test("a pause takes an empty body, and no other", async (t) => {
 
 t.test("a mounted dashboard refuses the same", async (t) => {
   const request = new Request("http://localhost/v1/pauses/mails", { method: "PUT", body: '{"paused":false}' });
-  t.equal((await cluster.dashboard()(request)).status, 400);
+  t.equal((await cluster.dashboard({ authorize: () => true })(request)).status, 400);
 });
 
 t.test("a key is not changed by a request with a condition or a flag that would be ignored", async (t) => {

@@ -15,7 +15,7 @@ const base = "/admin/ayes";
 const WITH_SQLITE = { skip: NO_SQLITE };
 
 function mounted(app: Shop, readOnly = false): Ask {
-  return clientOf(SITE + base, app.dashboard({ base, readOnly }));
+  return clientOf(SITE + base, app.dashboard({ authorize: () => true, base, readOnly }));
 }
 
 async function joined(t: Test, file = joinPath(temporaryFolder(t), "shop.db")): Promise<Shop> {
@@ -80,7 +80,11 @@ t.test("the base", WITH_SQLITE, async (t) => {
   const app = await joined(t);
   await app.put("a/", 1);
   const statusOf = async (base: string | undefined, path: string): Promise<number> =>
-    (await app.dashboard({ base })(new Request(SITE + path, { headers: { accept: "text/html" } }))).status;
+    (
+      await app.dashboard({ authorize: () => true, base })(
+        new Request(SITE + path, { headers: { accept: "text/html" } }),
+      )
+    ).status;
   for (const given of ["/ops", "/ops/"]) {
     for (const path of ["/ops", "/ops/", "/ops/v1/jobs", "/ops/v1/jobs/", "/ops/v1/keys/a/"]) {
       t.equal(await statusOf(given, path), 200, `${path} below ${given}`);
@@ -91,10 +95,17 @@ t.test("the base", WITH_SQLITE, async (t) => {
   t.equal(await statusOf(undefined, "/v1/jobs"), 200);
   t.equal(await statusOf("/büro", "/büro/v1/jobs"), 200);
   for (const wrong of ["ops", "/ops/*", "/:team/ops", "https://shop.test/ops", "//ops"]) {
-    t.throws(() => app.dashboard({ base: wrong }), { code: "invalid", message: /base must be a path/ }, wrong);
+    t.throws(
+      () => app.dashboard({ authorize: () => true, base: wrong }),
+      { code: "invalid", message: /base must be a path/ },
+      wrong,
+    );
   }
-  t.throws(() => app.dashboard({ readonly: true } as object), { code: "invalid", message: /readOnly/ });
-  t.throws(() => app.dashboard({ readOnly: "false" } as object), { code: "invalid" });
+  t.throws(() => app.dashboard({ authorize: () => true, readonly: true } as never), {
+    code: "invalid",
+    message: /readOnly/,
+  });
+  t.throws(() => app.dashboard({ authorize: () => true, readOnly: "false" } as never), { code: "invalid" });
 });
 
 t.test("requests of browsers", WITH_SQLITE, async (t) => {
@@ -117,7 +128,7 @@ t.test("requests of browsers", WITH_SQLITE, async (t) => {
 
 t.test("bodies and clients that leave", WITH_SQLITE, async (t) => {
   const app = await joined(t);
-  const handler = app.dashboard();
+  const handler = app.dashboard({ authorize: () => true });
   const post = (path: string, body: string, signal?: AbortSignal): Request =>
     new Request(SITE + path, { method: "POST", body, signal: signal ?? null });
   t.equal((await handler(post("/v1/retries", " ".repeat(600_000)))).status, 413);
@@ -134,4 +145,28 @@ t.test("bodies and clients that leave", WITH_SQLITE, async (t) => {
   await app.put("watched", 1);
   for await (const text of events ?? []) if (text.includes("watched")) return t.pass("a watch streams");
   t.fail("the watch has ended");
+});
+
+t.test("only `true` from authorize lets a request in", async (t) => {
+  await using app = await open({ temporary: true, replicas: 1 });
+  for (const options of [undefined, {}, { readOnly: true }, { authorize: true }])
+    t.throws(() => app.dashboard(options as never), { code: "invalid", message: /requires the option authorize/ });
+  const put = (authorize: (request: Request) => unknown, path = "/v1/keys/a") =>
+    app.dashboard({ authorize } as never)(
+      new Request(SITE + path, {
+        method: "PUT",
+        body: "1",
+        headers: { cookie: "admin", "content-type": "application/json", "x-ayes": "keys" },
+      }),
+    );
+  for (const verdict of [false, undefined, "yes", 1, {}, Promise.resolve(false)])
+    for (const path of ["/v1/keys/a", "/", "/metrics"]) t.equal((await put(() => verdict, path)).status, 403);
+  t.equal((await put(() => Response.redirect(`${SITE}/login`, 302))).status, 302);
+  await t.rejects(
+    put(() => Promise.reject(new Error("the login is down"))),
+    /the login is down/,
+  );
+  t.match(await app.get("a"), { value: undefined });
+  t.equal((await put(async ({ headers }) => headers.get("cookie") === "admin")).status, 200);
+  t.equal((await put(() => false)).status, 403, "each handler has its own check");
 });
