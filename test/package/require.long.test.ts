@@ -23,7 +23,7 @@ const JESTS = {
 /** Reaches the parts that load on demand, after a reset of Jest's modules, and passes values between Jest's realm and Node's. */
 const ENGINES = `const { AyesError, connect, join, open, postgres, sqlite } = require("ayes");
 const pool = new (require("pg").Pool)({ connectionString: process.env.DATABASE_URL });
-const options = { aborts: "throw", deadlineMs: 100_000, log: () => undefined };
+const options = { log: () => undefined };
 jest.setTimeout(200_000);
 afterAll(() => pool.end());
 beforeEach(() => jest.resetModules());

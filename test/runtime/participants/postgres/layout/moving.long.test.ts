@@ -45,6 +45,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
     await app.put("a", 2);
     t.match((await app.changes({ since: position, prefix: "a" })).events, [{ changes: [{ value: 2 }] }]);
     t.equal(await firstJob(app, "mails"), 7);
+    t.equal((await (await db.join()).get("a")).value, 2, "the default finds that schema");
   });
 
   await t.test("processes without the option fail after the move", async (t) => {
@@ -60,20 +61,20 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
       await Promise.all(starts.map((start) => start())),
     ];
     for (const app of busy) await app.put("a", 1);
-    t.match(await db.ayes("migrate --schema ayes"), { code: 0 });
+    t.match(await db.ayes("migrate --schema jobs"), { code: 0 });
     for (const app of [...idle, ...busy]) {
       await t.rejects(app.put("a", 2), /ayes_|moved to the schema/);
       await t.rejects(app.send("mails", 1), /ayes_|moved to the schema/);
       await app.close();
     }
     await t.rejects(old.join({ db: old.postgres(db.pool) }, options), /moved to the schema/);
-    const message = /moved to the schema "ayes".*Pass \{ schema: "ayes" \}/;
+    const message = /moved to the schema "jobs".*Pass \{ schema: "jobs" \}/;
     await t.rejects(db.join(), { code: "invalid", message });
     await t.rejects(db.join("public"), { code: "invalid", message });
-    t.match(await db.ayes("migrate"), { code: 2, err: /--schema ayes/ });
-    t.same(await db.schemas(), ["ayes"]);
+    t.match(await db.ayes("migrate"), { code: 2, err: /--schema jobs/ });
+    t.same(await db.schemas(), ["jobs"]);
 
-    t.match(await db.ayes("migrate --schema public --from ayes"), { code: 0 }, "the move can be undone");
+    t.match(await db.ayes("migrate --schema public --from jobs"), { code: 0 }, "the move can be undone");
     t.same(await db.schemas(), ["public"]);
     t.equal((await (await db.join()).get("a")).value, 1);
   });
