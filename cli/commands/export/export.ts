@@ -106,6 +106,7 @@ async function writeTable(lines: AsyncIterable<Iterable<object>>, prefix: string
   }
   await writeAll(table.rows(), flags).finally(() => table.close());
   for (const warning of table.warnings) process.stderr.write(`${warning}\n`);
-  if (!flags.quiet) process.stderr.write(`to import the table: ayes import FILE ${harmless(table.importOptions)}\n`);
+  const options = flags.quiet ? undefined : table.importOptions;
+  if (options) process.stderr.write(`to import the table: ayes import FILE ${harmless(options)}\n`);
   return EXIT.done;
 }

@@ -6,12 +6,11 @@ import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
 import { guarded, guardedJson, rowOf } from "../csv.js";
+import { Column } from "./column.js";
 import { Spool } from "./spool.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 type KeyedFields = { key: Key; value: Fields };
-/** Kind of a field in a column. Empty fields have none. */
-type FieldKind = "text" | "whole" | "fraction" | "boolean" | "nested";
 
 /** Excel takes a file without this mark for one in the code page of its computer. */
 const BYTE_ORDER_MARK = "\ufeff";
@@ -37,7 +36,7 @@ class Table {
   readonly #begin: string;
   readonly #isLocal: boolean;
   readonly #entries: Spool<KeyedFields>;
-  readonly #columns = new Map<string, Set<FieldKind>>();
+  readonly #columns = new Map<string, Column>();
   /** How many values are no objects. */
   #plain = 0;
   /** The fields that have held the rest of the key in every value so far, each with its index among the possible fields. */
@@ -70,12 +69,12 @@ class Table {
     const fields = isPlain ? { [VALUE]: value } : (value as Fields);
     this.size += 1;
     for (const [name, field] of Object.entries(fields)) {
-      const kinds = this.#columns.get(name) ?? new Set();
-      if (field !== null) kinds.add(kindOf(field));
-      this.#columns.set(name, kinds);
+      const column = this.#columns.get(name) ?? new Column(this.#isLocal);
+      column.add(field);
+      this.#columns.set(name, column);
     }
     this.#idFields ??= Object.keys(fields)
-      .filter((name) => !/[{}]/.test(name + JSON.stringify(this.#prefix)))
+      .filter((name) => !/[{}]/.test(name + JSON.stringify(this.#prefix)) && !(name === KEY && this.#prefix === ""))
       .map((name, index) => [name, index]);
     this.#idFields = this.#idFields.filter(([name, index]) => this.#isId(key, fields[name], index));
     return { key, value: fields };
@@ -95,8 +94,9 @@ class Table {
       );
     }
     yield BYTE_ORDER_MARK + rowOf([...(hasKeys ? [KEY] : []), ...names.map(guarded)], separator);
+    const writers = [...this.#columns].map(([name, column]) => [name, column.writerFor(this.size, separator)] as const);
     for await (const { key, value } of this.#entries.items()) {
-      const fields = names.map((name) => this.#fieldOf(Object.hasOwn(value, name) ? value[name] : undefined));
+      const fields = writers.map(([name, write]) => (Object.hasOwn(value, name) ? write(value[name]) : ""));
       yield rowOf([...(hasKeys ? [keyCell(key, separator)] : []), ...fields], separator);
     }
   }
@@ -105,14 +105,15 @@ class Table {
   get warnings(): string[] {
     const plain =
       `the column "${VALUE}" contains ${counted(this.#plain, "value")} without fields. ` +
-      "Importing the table turns each into an object";
+      "Importing the table turns each into an object. To import them as they are, export without --csv";
     return this.#plain > 0 ? [plain] : [];
   }
 
-  /** With these `ayes import` makes the same keys and values of it. */
-  get importOptions(): string {
-    const types = [...this.#columns].flatMap(([name, kinds]) => {
-      const type = this.#typeFor(kinds);
+  /** With these `ayes import` makes the same keys and values of it. There are none if it has a warning. */
+  get importOptions(): string | undefined {
+    if (this.#plain > 0) return undefined;
+    const types = [...this.#columns].flatMap(([name, column]) => {
+      const type = column.typeFor(this.size);
       return type === undefined ? [] : [`${name}:${type}`];
     });
     return `--key ${quoted(this.#template)}${types.length > 0 ? ` --types ${quoted(types.join(","))}` : ""}`;
@@ -137,27 +138,6 @@ class Table {
     const canBe = (typeof field === "string" && field.trim() !== "") || (typeof field === "number" && index === 0);
     return canBe && key === `${prefix}${field}`;
   }
-
-  #fieldOf(value: unknown): string {
-    if (value === undefined || value === null) return "";
-    if (typeof value === "string") return guarded(value);
-    if (typeof value !== "number") return guardedJson(value, this.#separator);
-    return this.#isLocal ? String(value).replace(".", ",") : String(value);
-  }
-
-  /** None for a column with texts, or with values of several kinds. */
-  #typeFor(kinds: ReadonlySet<FieldKind>): string | undefined {
-    const [kind, ...others] = [...kinds].filter((one) => one !== "whole" || !kinds.has("fraction"));
-    if (kind === undefined || kind === "text" || others.length > 0) return undefined;
-    if (kind === "fraction") return this.#isLocal ? "comma" : "point";
-    return { whole: "number", boolean: "boolean", nested: "json" }[kind];
-  }
-}
-
-function kindOf(field: unknown): FieldKind {
-  if (typeof field === "number") return Number.isInteger(field) ? "whole" : "fraction";
-  if (typeof field === "string") return "text";
-  return typeof field === "boolean" ? "boolean" : "nested";
 }
 
 /** A composite key is a list in JSON, as in the prompt. */

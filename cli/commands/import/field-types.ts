@@ -17,6 +17,7 @@ const READERS: Readonly<Record<string, Reader>> = {
   mdy: (text, column) => dateIn(text, column, /^(?<month>\d{1,2})([-/.])(?<day>\d{1,2})\2(?<year>\d{4})/),
   boolean: booleanIn,
   json: (text) => parseExactly(text, quote(text)),
+  text: (text) => text,
 };
 const TYPES = Object.keys(READERS);
 
@@ -25,7 +26,7 @@ export type Types = ReadonlyMap<string, string>;
 /** Reads `price:number,added:date`. The name of a column may have commas and colons. */
 export function typesIn(text: string): Types {
   const types = new Map<string, string>();
-  const one = new RegExp(`\\s*(.+?)\\s*:\\s*(${TYPES.join("|")})\\s*(?:,|$)`, "y");
+  const one = new RegExp(`\\s*(.+?)\\s*:\\s*((?:${TYPES.join("|")})(?:\\|null)?)\\s*(?:,|$)`, "y");
   while (one.lastIndex < text.length) {
     const { lastIndex } = one;
     const [, column, type] = one.exec(text) ?? [];
@@ -38,10 +39,11 @@ export function typesIn(text: string): Types {
   return types;
 }
 
-/** The value of a field; undefined when it is empty. Throws `Unreadable`. */
-export function typed(field: string, column: string, type: string): unknown {
-  const text = field.trim();
-  if (text === "") return undefined;
+/** The value of a field. An empty one is undefined, or null for a type that ends with `|null`. Throws `Unreadable`. */
+export function typed(field: string, column: string, written: string): unknown {
+  const [type = "", orNull] = written.split("|");
+  const text = type === "text" ? field : field.trim();
+  if (text === "") return orNull ? null : undefined;
   try {
     return READERS[type]?.(text, column);
   } catch (error) {

@@ -24,9 +24,11 @@ Types
   dmy, mdy      dates with the day (31/12/2024) or month (12/31/2024) first
   boolean       true or false
   json          an array, an object or any other JSON value
+  text          the text as it is
 
 A column without a type is imported as text. In a column with a type, empty
-fields are omitted.
+fields are omitted. Add |null to the type, as in number|null, to import them
+as null.
 `;
 
 type ImportFlags = RemoteFlags & { skip?: number; key?: string; types?: string };

@@ -188,7 +188,8 @@ class Header {
 
   /** White space around a number, a date or another typed value means nothing, so only columns of text are reported. */
   #warnOfTrimming(line: number, column: string | undefined): void {
-    if (column === undefined || this.#types.has(column) || this.#trimmed.has(column)) return;
+    if (column === undefined || this.#trimmed.has(column)) return;
+    if (!(this.#types.get(column) ?? "text").startsWith("text")) return;
     this.#trimmed.add(column);
     printWarning(
       `line ${line}: white space around the text in column ${JSON.stringify(column)} is removed, here and in later rows. To keep it, put the field in quotes`,

@@ -41,7 +41,7 @@ async function exporting(
     yield* entries;
   }
   const table = await tableOf(withoutContents(all()), keyIn(prefix, "--csv"), isLocal);
-  const [, key = "", types] = /^--key '?(.+?)'?(?: --types '?(.+?)'?)?$/.exec(table.importOptions) ?? [];
+  const [, key = "", types] = /^--key '?(.+?)'?(?: --types '?(.+?)'?)?$/.exec(table.importOptions ?? "") ?? [];
   let text = "";
   for await (const row of table.rows()) text += row;
   await table.close();
@@ -213,6 +213,25 @@ t.test("an exported table brings back the same values", async (t) => {
     await importing(text, key, types);
     t.same(await entriesOf(prefix), before, `${prefix} ${text}`);
   }
+});
+
+t.test("every mix of fields comes back from its table, and plain values get no options", async (t) => {
+  const fields = [undefined, null, "", " ", "7", "=A1", "null", 7, 1.5, true, [1], { a: null }];
+  const pairs = fields.flatMap((one) => fields.map((other) => [one, other]));
+  const values = [0, 1].map((row) => ({
+    id: `r${row}`,
+    ...JSON.parse(JSON.stringify(Object.fromEntries(pairs.map((pair, column) => [`c${column}`, pair[row]])))),
+  }));
+  await cluster.transact(values.map((value) => ({ op: "put", key: `pairs/${value.id}`, value })));
+  await cluster.put("pairless/1", 7);
+  const exported = await backup();
+  for (const isLocal of [false, true]) {
+    const { text, key, types } = await exporting(exported, "pairs/", isLocal);
+    await empty("pairs/");
+    await importing(text, key, types);
+    t.strictSame(await valuesOf("pairs/"), values);
+  }
+  t.equal((await exporting(exported, "pairless/")).key, "");
 });
 
 t.test("the header has all fields, and a column of keys where no field has them", async (t) => {
