@@ -92,7 +92,7 @@ export const ERRORS = {
     "read its errors with `queue.get(id)`, fix the cause, and call `queue.retry(id)`. For a child, retry its parent. A saga that has been compensated needs a new job",
   ),
   "job-cancelled": rule("the job was cancelled", "send a new job if the work is still needed"),
-  "id-reused": misfit(409, "the id was already used for a different transaction", "use a new id"),
+  "id-reused": misfit(422, "the id was already used for a different transaction", "use a new id"),
   repeated: unavailable(409, "an earlier attempt with this id did not commit", "try again with a new id"),
   abandoned: unavailable(409, "the transaction timed out or was interrupted before it could commit", "try again"),
   "disk-full": unavailable(

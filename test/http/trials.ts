@@ -173,6 +173,7 @@ export const TRIALS: Record<string, Trial> = {
     prepare: put(MANY.map((name) => `more/${name}`)),
     default: "all",
   },
+  "clear all": cleared("true", 2, { limit: "2" }, -1),
   "clear reverse": {
     ...{ value: "true", others: { limit: "2" }, gives: [["r", 1]], otherwise: [["r", 3]] },
     see: (_, cluster) => cluster.keys(["r"]),

@@ -95,6 +95,7 @@ export const readOperations: Operations = {
     request: {
       query: ScanText.omit({ values: true })
         .extend({ limit: z.int().min(1).optional().describe("The most keys to delete. Default: all.") })
+        .extend({ all: z.boolean().optional().describe("Deletes all keys. An empty prefix is refused.") })
         .extend(BoundsJson.shape)
         .extend(WriteQuery.omit({ id: true }).shape),
     },

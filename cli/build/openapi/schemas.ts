@@ -183,6 +183,7 @@ export const LATE = { 504: json(Problem, "The request timed out.") };
 export const WRITTEN = {
   200: json(Committed, "Committed and durable on every replica."),
   409: json(Refused, "Aborted. Nothing was written."),
+  422: json(Refused, "The id or Idempotency-Key was already used for another request. Nothing was written."),
   503: json(Refused, "Aborted: a required node is down, or the disk is full."),
   504: json(
     Refused,

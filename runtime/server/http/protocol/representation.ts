@@ -32,11 +32,12 @@ const SAFE: Headers = {
 /** Throws 412 for a precondition that does not hold, 416 for a range behind the end. */
 export function representationFor(headers: IncomingHttpHeaders, file: FileStat): Representation {
   const { size } = file;
-  const about = validatorsOf(file);
+  // A cache takes the headers of a 304, and the type can change while the content stays the same.
+  const about = { ...validatorsOf(file), "content-type": file.type ?? OCTETS };
   if (isKnown(preconditionsIn(headers), file)) return { status: 304, headers: about, start: 0, end: 0 };
   const range = isSameFor(headers["if-range"]?.toString(), file) ? rangeIn(headers.range, size) : undefined;
   const digest = digestField(file);
-  const described = { ...about, ...SAFE, "repr-digest": digest, "content-type": file.type ?? OCTETS };
+  const described = { ...about, ...SAFE, "repr-digest": digest };
   if (range === undefined) {
     const whole = { ...described, "content-digest": digest, "content-length": String(size) };
     return { status: 200, headers: whole, start: 0, end: size };

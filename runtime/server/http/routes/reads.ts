@@ -56,16 +56,21 @@ export const readRoutes: readonly Route[] = [
     method: "delete",
     path: "/v1/scan",
     async answer(request, { cluster }) {
-      const { deadlineMs, protocol, ...given } = queryOf(request, [...CLEAR_FIELDS, "deadlineMs", "protocol"]);
+      const { deadlineMs, protocol, all, ...given } = queryOf(request, [
+        ...CLEAR_FIELDS,
+        "all",
+        "deadlineMs",
+        "protocol",
+      ]);
       const how = writeOptionsFrom(compact({ deadlineMs, protocol }));
       const hasKey = probeOf(cluster, compact({ deadlineMs: how.deadlineMs }));
       const bounds = await boundsIn(given, hasKey);
-      if (Object.keys(bounds).length === 0) {
-        const detail = "a deletion requires a prefix, a start or an end. Nothing was deleted";
-        throw new AyesError("invalid", detail, { next: "to delete all keys, use an empty prefix" });
+      if (all === undefined && (Object.keys(bounds).length === 0 || selectsAll(bounds))) {
+        const detail = "a deletion requires a prefix, a start or an end that is not empty. Nothing was deleted";
+        throw new AyesError("invalid", detail, { next: "to delete all keys, use ?all=true" });
       }
       await requireMeantEnd(given, bounds, hasKey);
-      const query = selectsAll(bounds) ? { ...scanOf(given, {}), all: true } : scanOf(given, bounds);
+      const query = { ...scanOf(given, bounds), ...compact({ all: flagOf(all) as boolean | undefined }) };
       const { attempts: _, txn = "", ...ended } = await cluster.clear(query, how);
       return ended.outcome === "committed"
         ? ok({ outcome: ended.outcome, deleted: ended.value })

@@ -66,7 +66,7 @@ for (const [name, app, ask] of [
       t.same(await see(), before);
     }
     const reused = await ask("PUT", "/v1/keys/other", { "idempotency-key": "key-0" }, "2");
-    t.match(reused, { status: 409, body: { error: { code: "id-reused" } } });
+    t.match(reused, { status: 422, body: { error: { code: "id-reused" } } });
   });
 
   t.test(`a repeated conditional upload gets its first answer in ${name}`, async (t) => {

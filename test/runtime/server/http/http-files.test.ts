@@ -56,7 +56,7 @@ t.test("the id, the protocol and the deadline stand in the query", async (t) => 
   t.match(first, { status: 200, body: { txn: "o1" } });
   t.same((await http.send(at("once?id=o1&protocol=2pc&deadlineMs=120000"), sent)).body, first.body, "executed once");
   const other = await http.send(at("once?id=o1"), { ...sent, body: "other" });
-  t.match(other, { status: 409, body: { why: { code: "id-reused" } } });
+  t.match(other, { status: 422, body: { why: { code: "id-reused" } } });
   const create = { method: "PUT", body: "x", headers: { "if-none-match": "*" } };
   t.match(await http.send(at("new?id=o2"), create), { status: 201 });
   t.match(await http.send(at("new?id=o2"), create), { status: 201 }, "a repetition gets the same answer");
@@ -116,7 +116,7 @@ t.test("readers' preconditions", async (t) => {
     { "if-modified-since": modified },
   ]) {
     const { status, bytes, headers: about } = await get("known", headers as Record<string, string>);
-    t.match([status, bytes.length, about.etag], [304, 0, etag]);
+    t.match([status, bytes.length, about.etag, about["content-type"]], [304, 0, etag, /^\w+\//]);
   }
   for (const headers of [{ "if-none-match": '"x"', "if-modified-since": modified }, { "if-modified-since": before }]) {
     t.match(await get("known", headers as Record<string, string>), { status: 200 });

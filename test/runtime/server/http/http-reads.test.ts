@@ -106,10 +106,12 @@ t.test("what is no question is refused", async (t) => {
   for (const [body, status, says] of bodies) await http.refused(t, await http.post("/v1/snapshot", body), status, says);
 });
 
-t.test("an empty prefix or start deletes all keys", async (t) => {
-  for (const query of ["prefix=", "start="]) {
-    await http.cluster.put("last", 1);
-    t.match(await http.send(`/v1/scan?${query}&deadlineMs=120000`, { method: "DELETE" }), { status: 200 });
-    t.equal(await http.cluster.count(), 0);
-  }
+t.test("only all=true deletes all keys", async (t) => {
+  const clear = (query: string) => http.send(`/v1/scan?${query}&deadlineMs=120000`, { method: "DELETE" });
+  await http.cluster.put("last", 1);
+  for (const query of ["prefix=", "start=", "all=false", "all=", "all=true&prefix=a"])
+    t.match(await clear(query), { status: 400 }, query);
+  t.match(await http.cluster.get("last"), { value: 1 });
+  t.match(await clear("all=true"), { status: 200 });
+  t.equal(await http.cluster.count(), 0);
 });

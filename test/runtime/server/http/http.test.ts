@@ -149,7 +149,7 @@ t.test("transactions", async (t) => {
   });
   t.match(await http.send("/v1/keys/t:c"), { body: { value: -5 } });
   const reused = { ...body, operations: [{ op: "put", key: "t:a", value: 2 }] };
-  await http.refused(t, await http.post("/v1/transactions", reused), 409, /./);
+  await http.refused(t, await http.post("/v1/transactions", reused), 422, /./);
   t.match(await http.post("/v1/transactions", reused), { body: { outcome: "aborted", why: { code: "id-reused" } } });
   const failing = await http.post("/v1/transactions", { ...body, id: "order 2" });
   t.match(failing.body, { outcome: "aborted", txn: "order 2", why: { code: "check-failed", key: "t:a", node: /^n/ } });

@@ -98,7 +98,7 @@ for (const [name, start] of Object.entries(ENGINES)) {
       t.match([...replies, await retry()], Array(4).fill({ status: 200, body: { txn } }));
       t.equal(value, 10);
       t.match(await app.outcome(key), { outcome: "committed", txn });
-      t.match(await pay(key, account), { status: 409, body: { error: { code: "id-reused" } } });
+      t.match(await pay(key, account), { status: 422, body: { error: { code: "id-reused" } } });
     }
 
     const remove = () => ask("removal", "DELETE", "/v1/files/shop/draft");
@@ -129,7 +129,7 @@ for (const [name, start] of Object.entries(ENGINES)) {
     t.match(await send({ data: { to: "ann", copies: 1 } }), { status: 200, body: { id: "checkout" } });
     t.match(await send({ data: { copies: 1, to: "ann" } }), { status: 200, body: { id: "checkout" } });
     for (const other of [{ data: { to: "bob" } }, { data: { to: "ann", copies: 1 }, group: "eu" }])
-      t.match(await send(other), { status: 409, body: { error: { code: "id-reused" } } });
+      t.match(await send(other), { status: 422, body: { error: { code: "id-reused" } } });
     t.match(await send({ data: "other", id: "checkout" }), { status: 200 }, "an id in the body only deduplicates");
     t.match(await app.queue("mails").counts(), { waiting: 1 });
   });
