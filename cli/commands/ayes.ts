@@ -6,15 +6,17 @@ import type { Log } from "../../runtime/api/log.js";
 import { liveNoteIn } from "../../runtime/engines/cluster/data-folder/lock-note.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
 import { whyAway } from "../statements/families/status.js";
+import { shellWord } from "../statements/key-words.js";
 import { embedded } from "../statements/link.js";
 import { ReplayNotices } from "../statements/replay-notices.js";
 import type { Command } from "../terminal/command.js";
 import { isInteractive } from "../terminal/confirm.js";
-import { type OpenOptions, open, printWarning } from "../terminal/engine.js";
+import { type OpenOptions, open } from "../terminal/engine.js";
 import { refuseIgnoredOptions } from "../terminal/leading-options.js";
 import { configurable, upIn } from "../terminal/option-sources.js";
 import { clusterOptions, collect, port, script } from "../terminal/options.js";
 import { DEFAULT_PORT } from "../terminal/place.js";
+import { Problem } from "../terminal/problem.js";
 import { clientSetting } from "../terminal/settings-file.js";
 import { runTexts } from "./exec.js";
 import { firstCrash, nodesIn } from "./repl.js";
@@ -58,11 +60,15 @@ async function openAndPrompt(flags: AyesFlags, hasNamedFolder: boolean): Promise
     logger(entry);
     notices?.add(entry);
   };
-  const cluster = await open({ trace: true, ...flags, log }).catch((error) => refuseSecond(error, flags.data));
   // With --config, nothing else reads `.ayesrc`, so an error in that file must not stop the script.
   const url = isScript && !hasNamedFolder ? tryOr(undefined, () => clientSetting("url")) : undefined;
-  const local = `these statements run on the local cluster in ${flags.data ?? "ayes-data"}`;
-  if (url) printWarning(`${local}, not at the URL from ${url.place}. To run them at that URL, use \`ayes exec\``);
+  if (url) {
+    const remedies = `To run them at that URL, use \`ayes exec\`. To run them locally, add --data ${shellWord(flags.data ?? "ayes-data")}`;
+    throw new Problem(
+      `nothing was run, because these statements would not go to the URL from ${url.place}. ${remedies}`,
+    );
+  }
+  const cluster = await open({ trace: true, ...flags, log }).catch((error) => refuseSecond(error, flags.data));
   const link = embedded(cluster);
   let served: { served: Serving; taken: boolean } | undefined;
   try {

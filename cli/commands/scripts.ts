@@ -24,7 +24,7 @@ export async function runSources(link: Link, { texts, files }: Sources, flags: S
   const printer = shellPrinter(flags);
   const stdinTaken = texts.includes("-") || files.includes("-");
   const stdin = stdinTaken ? undefined : process.stdin;
-  const session = new Session(link, fileReader(stdin), new Bodies(stdin));
+  const session = new Session(link, fileReader(stdin), new Bodies(stdin), confirm);
   const runner = new Runner(session, printer, { isInteractive: isInteractive(), confirm: stdin && confirm });
   const keepGoing = flags.continue === true;
   let worst: number = EXIT.done;

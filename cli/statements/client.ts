@@ -5,6 +5,7 @@ import { stat } from "node:fs/promises";
 import { EXIT } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import { cannotRead, fileReader } from "../terminal/values.js";
+import { refusalOf } from "./doubts.js";
 import type { Link } from "./link.js";
 import { type Piece, pieces } from "./parsing/pieces.js";
 import type { Printer } from "./printer.js";
@@ -35,9 +36,10 @@ export async function openStream(file: string, mistakes: Mistake[], printer?: Pr
   const open = await reopenable(file);
   let size = 0;
   for await (const piece of pieces(open())) {
-    const problem = problemIn(piece);
+    const problem = problemIn(piece) ?? (await refusalOf(piece.statements ?? []));
     if (problem) mistakes.push({ problem, text: piece.text, place: `${name}:${piece.line}` });
     if (mistakes.length >= MISTAKES_MOST) break;
+    if (problem) continue;
     for (const statement of piece.statements ?? []) printer?.warnIfAmbiguous(statement, `${name}:${piece.line}`);
     size += piece.statements?.length ?? 0;
   }

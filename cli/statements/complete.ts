@@ -47,7 +47,7 @@ async function candidatesFor(words: readonly string[], typed: string, names: Nam
   if (command === "help") return words.length === 1 ? TYPED_WORDS : [];
   if (command === "watch" && second && !Number.isNaN(Number(second)))
     return candidatesFor(words.slice(2), typed, names);
-  if (typed.startsWith("-")) return [...Object.keys(describe(command).options ?? {}), ...within(command)];
+  if (typed.startsWith("-")) return [...new Set([...Object.keys(describe(command).options ?? {}), ...within(command)])];
   return (await afterWord(command, words, typed, names)) ?? argumentsOf(command, words, typed, names);
 }
 

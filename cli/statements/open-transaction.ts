@@ -4,7 +4,7 @@ import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../runtime/api/errors.js";
 import type { TransactionFiles } from "../../runtime/api/files.js";
 import type { Check, Key, Operation } from "../../runtime/api/operations.js";
-import type { ReadOptions, ReadResult, ScanQuery } from "../../runtime/api/reads.js";
+import type { KeyPage, ReadOptions, ReadResult, ScanQuery } from "../../runtime/api/reads.js";
 import { isAbout } from "../../runtime/engines/retries.js";
 import { Attempt, type Look } from "../../runtime/transactions/attempt.js";
 import { Stagings } from "../../runtime/transactions/files/stagings.js";
@@ -96,6 +96,11 @@ export class OpenTransaction {
     requireNone(options);
     const { entries, ...page } = await this.#unchanged(this.#attempt.scan(query));
     return { ...page, entries: entries.map((entry) => (entry.version === "" ? { ...entry, pending: true } : entry)) };
+  }
+
+  async keys(query: ScanQuery, options: ReadOptions): Promise<KeyPage> {
+    requireNone(options);
+    return this.#unchanged(this.#attempt.keys(query));
   }
 
   /** Ends it, unless it is refused before it becomes a transaction. */

@@ -73,10 +73,10 @@ export class Printer {
     this.#remark(text);
   }
 
-  /** Warns even with --quiet, because the statement may delete data by mistake. */
-  warnIfAmbiguous({ ambiguity, runsAs = "one statement" }: Ambiguous, place: string | undefined): void {
+  /** Warns even with --quiet, because a read may have swallowed a write. */
+  warnIfAmbiguous({ ambiguity }: Ambiguous, place: string | undefined): void {
     if (ambiguity === undefined) return;
-    const warning = `this runs as ${runsAs}, but ${ambiguity}`;
+    const warning = `this runs as one statement, but ${ambiguity}`;
     const where = place === undefined ? "" : `${place}: `;
     this.#remark(this.view.json ? jsonLine({ warning, place }) : harmless(`${where}warning: ${warning}`));
   }

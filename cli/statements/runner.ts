@@ -5,11 +5,13 @@ import { AyesError } from "../../runtime/api/errors.js";
 import type { FileReading } from "../../runtime/api/files.js";
 import type { WatchOptions } from "../../runtime/api/watches.js";
 import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
+import { edits } from "../../runtime/encoding/text/nearest.js";
 import { redactUrls } from "../../runtime/support/redaction.js";
 import type { Confirm } from "../terminal/confirm.js";
 import { EXIT, exitCodeOf, type Failure, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import { harmless } from "../terminal/view.js";
+import { READS, refusalOf } from "./doubts.js";
 import type { Typed } from "./failure.js";
 import { interruptionText } from "./families/watch.js";
 import { wildcardHint } from "./families/wildcards.js";
@@ -29,18 +31,17 @@ const AGAIN_MS = 1000;
 /** Remarks on values in another spelling end here: a script may have a million of them. */
 const REMARKS = 20;
 
-const READS: readonly string[] = ["get", "read", "scan"] satisfies Request["kind"][];
 const WRITES: readonly string[] = ["step", "steps", "tx", "race", "commit"] satisfies Request["kind"][];
 /** A write answers Ctrl-C by itself, with its transaction id. The prompt waits this long for that answer. */
 const GRACE_MS = 500;
 const FAILED = "(the open transaction has failed, and will write nothing. End it with `rollback` or `commit`)";
-/** Finds the statements that open or end a transaction in a text that cannot be parsed, also the spelling of SQL. */
-const TRANSACTION_WORDS = /(?:^|[;\n])\s*(?:ayes>?\s+)?(?:(begin|start\s+transaction)|commit|rollback|abort)\b/gi;
+/** Finds the first words of the statements in a text that cannot be parsed. */
+const FIRST_WORDS = /(?:^|[;\n])\s*(?:ayes>?\s+)?(start\s+transaction|[a-z]+)/gi;
 
 type RunnerOptions = {
   /** The prompt itself reports a lost connection. */
   atPrompt?: boolean;
-  /** A person can correct an ambiguous write, so its whole line is refused. A script only gets a warning. */
+  /** Whether a person has typed the statements. */
   isInteractive?: boolean;
   /** Asks that person the question of an ambiguous write. Without it, the answer is no. */
   confirm?: Confirm | undefined;
@@ -67,6 +68,7 @@ export class Runner {
     this.#isInteractive = isInteractive;
     this.session = session;
     session.isAtTerminal = printer.view.terminal && !printer.view.json;
+    session.listsAll = !session.isAtTerminal;
     this.#printer = printer;
     this.#atPrompt = atPrompt;
   }
@@ -97,8 +99,9 @@ export class Runner {
     if (/^\s*dashboard[\s;]*$/i.test(typed.text) && url.startsWith("http"))
       this.#printer.fail(new Problem(`the dashboard is a web page. Open ${redactUrls(url)} in a browser`));
     else this.#printer.fail(failure, typed);
-    const last = [...typed.text.matchAll(TRANSACTION_WORDS)].at(-1);
-    this.session.skip(last?.[1] !== undefined);
+    const words = [...typed.text.matchAll(FIRST_WORDS)].map(([, word = ""]) => word.toLowerCase());
+    const last = words.findLast((word) => meansBegin(word) || ["commit", "rollback", "abort"].includes(word));
+    this.session.skip(last !== undefined && meansBegin(last));
     this.#announceFailure();
     return { code: EXIT.usage, quit: false };
   }
@@ -119,20 +122,12 @@ export class Runner {
   /** Runs statements in order. */
   async runAll(statements: readonly Statement[], keepGoing: boolean, place?: string): Promise<Ran> {
     // A statement with a place comes from a file, so it is part of a script even at a terminal.
-    const refusal = this.#isInteractive && place === undefined && (await this.#refusalOf(statements));
+    const confirm = this.#isInteractive && place === undefined ? this.#confirm : undefined;
+    const refusal = await refusalOf(statements, confirm);
     if (!refusal) return this.#runEach(statements, keepGoing, place);
     const code = this.#failed(refusal, place);
     this.#skip(statements);
     return { code, quit: false };
-  }
-
-  async #refusalOf(statements: readonly Statement[]): Promise<Problem | undefined> {
-    for (const { kind, ambiguity, question } of statements) {
-      if (ambiguity === undefined || READS.includes(kind)) continue;
-      if (question === undefined || !(await this.#confirm?.(harmless(question))))
-        return new Problem(`nothing was run, because ${ambiguity}`);
-    }
-    return undefined;
   }
 
   async #runEach(statements: readonly Statement[], keepGoing: boolean, place: string | undefined): Promise<Ran> {
@@ -170,6 +165,10 @@ export class Runner {
       return EXIT.done;
     }
     for (const text of respelled(statement)) this.#remarkSpelling(text, place);
+    return this.#request(statement, place);
+  }
+
+  async #request(statement: Request, place: string | undefined): Promise<number> {
     const start = performance.now();
     const reply = await this.#answerTo(statement);
     const tookMs = performance.now() - start;
@@ -177,7 +176,9 @@ export class Runner {
     const typed = place === undefined ? undefined : { text: "", place };
     this.#printer.show(reply, typed, this.#timing ? tookMs : undefined);
     this.#remarkWildcard(statement, reply);
-    return exitCode(reply);
+    if (!("sequel" in reply && reply.sequel) || this.#interrupted.signal.aborted) return exitCode(reply);
+    await this.#printer.drained();
+    return this.#request(reply.sequel, place);
   }
 
   #remarkWildcard(statement: Statement, reply: Reply | undefined): void {
@@ -289,4 +290,9 @@ export class Runner {
     }
     return code;
   }
+}
+
+/** Includes misspellings and the words of SQL and Redis, because the writes that follow a failed `begin` must not run one by one. */
+function meansBegin(word: string): boolean {
+  return edits(word, "begin") <= 2 || /^(multi$|start\s)/.test(word);
 }

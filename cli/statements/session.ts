@@ -45,6 +45,8 @@ export class Session {
   interrupted: AbortSignal | undefined;
   /** Whether a person reads the answers. Only then do statements look up what would explain them. */
   isAtTerminal = false;
+  /** Whether `keys` and `scan` without `--limit` go on to the last key. The caller then runs the `sequel` of each reply. */
+  listsAll = false;
   /** Whether the prompt prints what a restarted node finds in its log. Only the process that hosts the cluster can. */
   showsReplays = false;
   readonly #link: Link;
@@ -56,7 +58,7 @@ export class Session {
     link: Link,
     readFile: FileReader,
     bodies: Bodies = new Bodies(),
-    confirm: Confirm = () => Promise.resolve(true),
+    confirm: Confirm = () => Promise.resolve(false),
   ) {
     this.#link = link;
     this.readFile = readFile;

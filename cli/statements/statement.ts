@@ -23,10 +23,10 @@ import type { Command, Handlers } from "./statement-family.js";
 export type Statement = AnyStatement & Ambiguous;
 
 /**
- * `ambiguity` explains a valid text that probably lacks a separator or quotes. `runsAs` is its reading, by default one statement.
+ * `ambiguity` explains a valid text that probably lacks a separator or quotes.
  * With a `question`, a terminal asks instead of refusing the text.
  */
-export type Ambiguous = { ambiguity?: string; runsAs?: string; question?: string };
+export type Ambiguous = { ambiguity?: string; question?: string };
 
 type AnyStatement =
   | WriteStatement

@@ -1,16 +1,16 @@
 /** Asks a person at the terminal for a yes. */
 
-/** Asks a question. Resolves with yes where no person can answer. */
+/** Asks a question. Resolves with no where no person can answer. */
 export type Confirm = (question: string) => Promise<boolean>;
 
 export function isYes(answer: string): boolean {
   return /^\s*y(es)?\s*$/i.test(answer);
 }
 
-/** Asks on the terminal. Without one the answer is yes: a script means what it says. */
+/** Asks on the terminal. Without one the answer is no. */
 export async function confirm(question: string): Promise<boolean> {
   const { stdin: input, stderr: output } = process;
-  if (!input.isTTY || !output.isTTY) return true;
+  if (!input.isTTY || !output.isTTY) return false;
   const { createInterface } = await import("node:readline");
   const asking = createInterface({ input, output });
   try {

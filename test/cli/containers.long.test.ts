@@ -60,7 +60,7 @@ t.test("as process 1, a server still stops cleanly", { skip }, async (t) => {
 
 t.test("nodes in processes start with a read-only /dev/shm", { skip }, async (t) => {
   const words = ["--hosts", "processes", "--replicas", "1", "--port", "0", "--execute", "put a 7; get a"];
-  t.match(await runAyes(temporaryFolder(t), words, {}, readOnly("/dev/shm")), { code: 0, out: /7/ });
+  t.match(await runAyes(temporaryFolder(t), words, { AYES_URL: "" }, readOnly("/dev/shm")), { code: 0, out: /7/ });
 });
 
 t.test("a temporary cluster names the read-only folder, and follows TMPDIR", { skip }, async (t) => {

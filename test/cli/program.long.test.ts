@@ -70,21 +70,22 @@ t.test("a pipe into `ayes`: results only, and the exit code", async (t) => {
   const first = await ayes(["--replicas", "1"], "put a 1", { AYES_URL: "" });
   t.match(first, { code: 0, out: /^committed \w+\n$/, err: "" });
   t.ok(existsSync(join(folder, "ayes-data")));
-  t.match(await ayes([], "get a"), { code: 0, err: /^warning: .*not at the URL from AYES_URL.*`ayes exec`\n$/ });
-  t.match(await ayes([], "get a; get a\nget nope\nget a\n", { AYES_URL: "" }), {
+  t.match(await ayes([], "get a"), { code: 2, out: /^$/, err: /URL from AYES_URL.*`ayes exec`.*--data ayes-data\n$/ });
+  const local = (words: string[], input?: string) => ayes(words, input, { AYES_URL: "" });
+  t.match(await local([], "get a; get a\nget nope\nget a\n"), {
     code: 1,
     out: "1\n1\n",
     err: 'not found: "nope"\n(skipped the rest of the input. To keep going after a failure, add --continue)\n',
   });
-  t.match(await ayes(["--continue"], "get nope\nget a"), { code: 1, out: "1\n" });
-  t.match(await ayes([], "gett a"), {
+  t.match(await local(["--continue"], "get nope\nget a"), { code: 1, out: "1\n" });
+  t.match(await local([], "gett a"), {
     code: 2,
     out: "",
     err: /stdin:1: error: unknown command "gett"\. Did you mean get\?/,
   });
-  t.match(await ayes(["-e", "get a", "-e", "get a"]), { code: 0, out: "1\n1\n" });
-  t.match(await ayes([], "crash n1"), { code: 2, err: /Start the cluster with --chaos/ });
-  t.match(await ayes(["--json"], "get a; get nope"), { code: 1, out: /"value":1.*\n.*"found":false/ });
+  t.match(await local(["-e", "get a", "-e", "get a"]), { code: 0, out: "1\n1\n" });
+  t.match(await local([], "crash n1"), { code: 2, err: /Start the cluster with --chaos/ });
+  t.match(await local(["--json"], "get a; get nope"), { code: 1, out: /"value":1.*\n.*"found":false/ });
 });
 
 t.test("usage mistakes: exit code 2, the nearest word, no stack trace", async (t) => {

@@ -55,7 +55,7 @@ export const FILES = {
       usage: 'write PATH FILE | "TEXT" | - [--text TEXT] [--file FILE] [--type TYPE]',
       says: "write a file to the cluster atomically",
       details: [
-        "An unquoted word names a local file, a quoted string is the content itself, and - is standard input.",
+        "A wholly quoted string is the content itself, - is standard input, and any other word names a local file.",
         "A shell removes quotes, so use --text or --file there.",
         "The content type is derived from the extension of PATH unless you give --type.",
         ...PATH_HELP,
@@ -231,8 +231,9 @@ function placeIn(token: Token, what: string): string {
   return textOf(token, what).replace(/^ayes:/, "");
 }
 
-/** Takes a quoted word as a text, and any other word as the name of a file. A shell may have left the quotes of JSON. */
+/** Takes a wholly quoted word as a text, and any other word as the name of a file. A shell may have left the quotes of JSON. */
 function bodyOf(token: Token): Body {
+  if (token.isPartlyQuoted) return { file: token.text };
   if (!token.bare || token.kind === "json") return { text: token.text };
   if (!/^["{[]/.test(token.text)) return { file: token.text };
   try {

@@ -2,7 +2,15 @@
 
 import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Key, Value } from "../../../runtime/api/operations.js";
-import type { Entry, Reading, ReadOptions, ReadResult, ScanPage, ScanQuery } from "../../../runtime/api/reads.js";
+import type {
+  Entry,
+  KeyPage,
+  Reading,
+  ReadOptions,
+  ReadResult,
+  ScanPage,
+  ScanQuery,
+} from "../../../runtime/api/reads.js";
 import { EXIT } from "../../terminal/exit.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { padded, widthOf, wrapped } from "../../terminal/width.js";
@@ -14,10 +22,16 @@ import type { Family } from "../statement-family.js";
 import { raw, readable } from "../value-text.js";
 
 export type ReadStatement =
-  | { kind: "get"; key: Key; options: ReadOptions }
-  | { kind: "read"; keys: Key[]; options: ReadOptions }
-  | { kind: "scan"; query: ScanQuery; options: ReadOptions }
-  | { kind: "keys"; prefix: Key; limit: number; options: ReadOptions };
+  { kind: "get"; key: Key; options: ReadOptions } | { kind: "read"; keys: Key[]; options: ReadOptions } | Listing;
+
+/** `rest` is the part of the range that earlier pages have left. */
+type Listing = { options: ReadOptions; rest?: ScanQuery } & (
+  | { kind: "scan"; query: ScanQuery }
+  | { kind: "keys"; prefix: Key; limit?: number }
+);
+
+/** `isPart` marks one of several pages of a whole listing, and `sequel` reads the next one. */
+type Paged = { isPart?: true; sequel?: Listing };
 
 /** A read within an open transaction: `pending` marks a value that it writes itself. */
 export type Pending<T> = T & { pending?: true };
@@ -27,8 +41,10 @@ export type ReadReply =
   /** `isFile`: there is no such key, and a file of this name. */
   | { kind: "read"; read: Pending<ReadResult>; isFile?: boolean }
   | { kind: "reads"; reads: Pending<ReadResult>[] }
-  | { kind: "scan"; page: PendingPage; query?: ScanQuery }
-  | { kind: "keys"; keys: Key[]; more: boolean; prefix?: Key };
+  | ({ kind: "scan"; page: PendingPage; query?: ScanQuery } & Paged)
+  | ({ kind: "keys"; keys: Key[]; more: boolean; prefix?: Key } & Paged);
+
+const SHOWN = 100;
 
 const READ_HELP = [
   "A linearizable read (the default) waits if an in-doubt transaction is writing the key.",
@@ -61,12 +77,13 @@ export const READS = {
     },
     scan: {
       usage: `scan [PREFIX] [--start KEY] [--end KEY] [--limit N] [--reverse] ${READ_USAGE}`,
-      says: "read a range of keys from one snapshot (100 by default)",
+      says: "read a range of keys (in a terminal, 100 by default)",
       details: [
         "Reads the keys that start with PREFIX, or those from --start (inclusive) to --end (exclusive).",
         "--reverse starts at the last key.",
+        "In a pipe or with --json, it reads the whole range, with one snapshot for each 10,000 keys or 4 MiB.",
         "Each key is printed on one line, with its value as JSON.",
-        "With --json, the last line describes the page: its range, the range's version, and whether more keys exist.",
+        "With --json, the last line describes the last page: its range, the range's version, and whether more keys exist.",
         "",
         ...READ_HELP,
       ],
@@ -81,18 +98,17 @@ export const READS = {
     },
     keys: {
       usage: `keys [PREFIX] [--limit N] ${READ_USAGE}`,
-      says: "list keys in order (100 by default)",
+      says: "list keys in order (in a terminal, 100 by default)",
       details: ["If PREFIX is an array, lists the array keys that start with its elements."],
       examples: ["keys", "keys user/ --limit 10", 'keys ["accounts"]'],
       options: { "--limit": "N", ...READ_OPTIONS },
       names: "key",
       parse: (input) => {
         const prefix = input.takeAny();
-        const limit = input.option("--limit");
         return {
           kind: "keys",
           prefix: prefix ? keyOf(prefix, "the prefix") : "",
-          limit: limit ? integerOf(limit, "--limit", 1) : 100,
+          ...input.optional("limit", "--limit", (token, what) => integerOf(token, what, 1)),
           options: readOptions(input),
         };
       },
@@ -108,18 +124,27 @@ export const READS = {
     read: async ({ keys, options }, session) => {
       return { kind: "reads", reads: await (session.open ?? (await session.cluster())).read(keys, options) };
     },
-    scan: async ({ query, options }, session) => {
-      return { kind: "scan", page: await (session.open ?? (await session.cluster())).scan(query, options), query };
+    scan: async (listing, session) => {
+      const { query, options, rest } = listing;
+      const isWhole = session.listsAll && query.limit === undefined;
+      const asked = isWhole ? { ...(rest ?? query), limit: LIMITS.pageEntries } : query;
+      const page = await (session.open ?? (await session.cluster())).scan(asked, options);
+      return { kind: "scan", page, query, ...(isWhole && pagedOf(listing, page.next)) };
     },
-    keys: async ({ prefix, limit, options }, session) => {
-      const cluster = await session.cluster();
-      const page = await cluster.keys({ prefix, limit }, options);
-      if (!page.next || page.keys.length === limit || Object.keys(options).length > 0)
-        return { kind: "keys", keys: page.keys, more: page.next !== undefined, prefix };
-      // Large values, or the end of one of a token's prefixes, have ended the page early.
-      const most = Math.min(limit + 1, LIMITS.pageEntries);
-      const keys = await cluster.keys(prefix, most);
-      return { kind: "keys", keys: keys.slice(0, limit), more: keys.length === most, prefix };
+    keys: async (listing, session) => {
+      const { prefix, options, rest } = listing;
+      const isWhole = session.listsAll && listing.limit === undefined;
+      const limit = listing.limit ?? (isWhole ? LIMITS.pageEntries : SHOWN);
+      const reader = session.open ?? (await session.cluster());
+      const keys: Key[] = [];
+      let next: ScanQuery | undefined = rest ?? { prefix };
+      // Large keys, or the end of one of a token's prefixes, end a page early.
+      while (next && keys.length < limit) {
+        const page: KeyPage = await reader.keys({ ...next, limit: limit - keys.length }, options);
+        keys.push(...page.keys);
+        next = page.next;
+      }
+      return { kind: "keys", keys, more: next !== undefined, prefix, ...(isWhole && pagedOf(listing, next)) };
     },
   },
   outputs: {
@@ -133,14 +158,27 @@ export const READS = {
       json: ({ reads }) => reads.map(readFacts),
       exit: ({ reads }) => (reads.some(({ value }) => value === undefined) ? EXIT.refused : EXIT.done),
     },
-    scan: { text: (view, { page, query }) => scanText(view, page, query), json: ({ page }) => pageFacts(page) },
+    scan: {
+      text: (view, { page, query, isPart }) => partOf(scanText(view, page, query), isPart),
+      json: ({ page, sequel }) => pageFacts(page).slice(0, sequel ? -1 : undefined),
+    },
     keys: {
-      text: (view, { keys, more, prefix = "" }) =>
-        keys.length === 0 ? { remark: noKeys({ prefix }) } : keysText(view, keys, more),
+      text: (view, { keys, more, prefix = "", isPart }) =>
+        partOf(keys.length === 0 ? { remark: noKeys({ prefix }) } : keysText(view, keys, more), isPart),
       json: ({ keys }) => keys.map((key) => ({ key })),
     },
   },
 } satisfies Family<ReadStatement, ReadReply>;
+
+function pagedOf(listing: Listing, rest: ScanQuery | undefined): Paged {
+  return { ...((rest ?? listing.rest) && { isPart: true }), ...(rest && { sequel: { ...listing, rest } }) };
+}
+
+/** A remark about one page would be wrong for the whole listing. */
+function partOf(shown: Shown, isPart: boolean | undefined): Shown {
+  const { remark: _, ...result } = shown;
+  return isPart ? result : shown;
+}
 
 function queryIn(input: Arguments): ScanQuery {
   const prefix = input.takeAny();

@@ -17,8 +17,9 @@ export function wildcardHint(statement: Statement, reply: Reply | undefined, pre
     ?.toString()
     .split("*")[0];
   if (start === undefined) return undefined;
-  const typed = /^[\w./:]+$/.test(start) || (start === "" && instead !== DELETE) ? start : JSON.stringify(start);
-  return `(* is an ordinary character here. To match by a prefix, type: ${`${prefix}${instead} ${typed}`.trimEnd()})`;
+  const typed = /^[\w./:]*$/.test(start) ? start : JSON.stringify(start);
+  const line = start === "" && instead === DELETE ? "del --all" : `${instead} ${typed}`.trimEnd();
+  return `(* is an ordinary character here. To match by a prefix, type: ${prefix}${line})`;
 }
 
 /** The statement that takes a prefix, and the names that may be meant as patterns. A read that has found something has none. */

@@ -71,20 +71,23 @@ export const WRITES = {
       }),
     },
     del: {
-      usage: "del KEY [KEY ...] | del PREFIX --prefix [--yes]",
-      says: "delete one or more keys, or all keys with a prefix",
+      usage: "del KEY [KEY ...] | del PREFIX --prefix [--yes] | del --all [--yes]",
+      says: "delete one or more keys, all keys with a prefix, or all keys",
       details: [
         "Several keys are deleted in one transaction.",
-        "--prefix uses one transaction per 1,000 keys, so other clients may see a partial delete.",
-        "In a terminal, --prefix asks for confirmation unless you give --yes.",
+        "--prefix and --all use one transaction per 1,000 keys, so other clients may see a partial delete.",
+        "In a terminal, they ask for confirmation unless you give --yes. A script must give --yes.",
       ],
       examples: ["del a", "del a b c", "del session/ --prefix"],
       aliases: ["delete"],
-      options: { "--prefix": "", "--yes": "" },
+      options: { "--prefix": "", "--all": "", "--yes": "" },
       names: "key",
       parse: (input) => {
         const sure = input.option("--yes") !== undefined;
-        return input.option("--prefix") ? { kind: "deletePrefix", prefix: input.key(), sure } : several(input, delStep);
+        if (input.option("--all")) return { kind: "deletePrefix", prefix: "", sure };
+        return input.option("--prefix")
+          ? { kind: "deletePrefix", prefix: prefixIn(input), sure }
+          : several(input, delStep);
       },
       step: delStep,
     },
@@ -129,10 +132,20 @@ function assignedValue(input: Arguments): ValueSource {
   return input.takeKeyword("=") && !input.hasMore ? { literal: "=" } : input.value("the value");
 }
 
+/** An empty prefix is more likely an unset variable than a wish to delete everything. */
+function prefixIn(input: Arguments): Key {
+  const prefix = input.key();
+  if (prefix === "") throw new Problem("the prefix is empty. Nothing was deleted. To delete all keys, use `del --all`");
+  return prefix;
+}
+
 function delStep(input: Arguments): KeyStep {
-  const prefix = input.option("--prefix");
-  if (prefix)
-    throw new Problem("`del PREFIX --prefix` cannot be part of a `tx`. Run it as a separate statement", prefix.start);
+  const many = input.option("--prefix") ?? input.option("--all");
+  if (many)
+    throw new Problem(
+      "`del --prefix` and `del --all` cannot be part of a `tx`. Run it as a separate statement",
+      many.start,
+    );
   return { kind: "del", key: input.key() };
 }
 
@@ -192,5 +205,7 @@ async function isConfirmed(cluster: ReturningCluster, prefix: Key, confirm: Conf
   }
   if (found === 0) return true;
   const count = found > LIMITS.lightOperations ? `more than ${LIMITS.lightOperations} keys` : plural(found, "key");
-  return confirm(`Delete ${count} with the prefix ${JSON.stringify(prefix)}?`);
+  return confirm(
+    prefix === "" ? `Delete all keys (${count})?` : `Delete ${count} with the prefix ${JSON.stringify(prefix)}?`,
+  );
 }

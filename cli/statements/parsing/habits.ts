@@ -18,7 +18,7 @@ const WORDS: Readonly<Record<string, string>> = {
   "insert update mset": "`put` sets a key, and `tx put a 1, put b 2` sets several",
   exists: "`check KEY exists` tests a key",
   clear: "in a terminal, Ctrl-L clears the screen. `del PREFIX --prefix` deletes a range of keys",
-  "flushall flushdb truncate drop": '`del "" --prefix` deletes all keys',
+  "flushall flushdb truncate drop": "`del --all` deletes all keys",
   "incr incrby decr decrby": "`add KEY 1` increments a key, and `add KEY -1` decrements it",
   multi: "`begin` opens a transaction, and `commit` ends it",
   "exec end": "`commit` ends a transaction. `ayes exec` runs statements in a shell",

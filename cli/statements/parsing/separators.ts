@@ -77,8 +77,8 @@ export function strayWordIn(statement: Statement, tokens: readonly Token[], inSh
   const noun = commandOf(tokens[0]) === "rm" ? "file" : "key";
   const looks = `${quote(text)} looks like ${LIKE_OPTION.test(text) ? "an option" : "a comment"}`;
   const remedy = inShell ? `write -- before it: -- ${text}` : `put it in quotes: ${quote(text)}`;
-  const runsAs = `a deletion of ${statement.steps.length} ${noun}s`;
-  return { ambiguity: `${looks}. If it is a ${noun}, ${remedy}`, runsAs, question: `${looks}. Run this as ${runsAs}?` };
+  const question = `${looks}. Run this as a deletion of ${statement.steps.length} ${noun}s?`;
+  return { ambiguity: `${looks}. If it is a ${noun}, ${remedy}`, question };
 }
 
 /** Adds a question about a word such as `rock'n'roll`, which loses its quotes, to the other doubts about its statement. */
@@ -121,7 +121,6 @@ export function markSplitTransactions(parsed: readonly Parsed[], text: string, c
   if (!first) return;
   const line = [...calls, lineOf(corrected, false)].join("; ");
   first.ambiguity = `a semicolon ends the \`${first.kind}\` after one operation. To include the others, use commas:\n  ${line}\nTo run them one after the other, put them on separate lines`;
-  first.runsAs = "separate transactions";
   // A yes to a question about one of its words must not excuse this mistake.
   delete first.question;
 }

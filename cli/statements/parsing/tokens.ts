@@ -15,6 +15,8 @@ export type Token = {
   text: string;
   /** Without any quote or escape: may be a number, a keyword, an option or a file. */
   bare: boolean;
+  /** Has both plain characters and quotes or escapes, as a shell's completion writes the name of a file. */
+  isPartlyQuoted?: boolean;
   /** Behind `--` in a shell: a word, also when it looks like an option. */
   behindOptions?: true;
   /** How it was typed, in the curly quotes that a chat makes of plain ones. */
@@ -235,6 +237,7 @@ class Scanner {
     let bare = true;
     let isPathLike = false;
     let followsPlain = false;
+    let plainCharacters = 0;
     let hasApostrophe = false;
     while (!this.#endsWord(this.#at) && !this.#atSeparator(start)) {
       const at = this.#at;
@@ -245,10 +248,12 @@ class Scanner {
       if (isQuoted && followsPlain) this.#noteInnerQuote(start, at);
       hasApostrophe ||= isQuoted && [at, this.#at - 1].some((quote) => isApostrophe(this.#text, quote));
       followsPlain = piece === undefined;
+      plainCharacters += Number(followsPlain);
       isPathLike ||= isEscape && /[\p{L}\p{N}]/u.test(piece ?? "");
       text += piece ?? this.#text[this.#at++];
     }
     const token: Token = { kind: "word", text, bare, start, end: this.#at };
+    if (!bare) token.isPartlyQuoted = plainCharacters > 0;
     if (isPathLike) token.backslashed = this.#text.slice(start, this.#at);
     if (hasApostrophe) token.apostrophized = this.#text.slice(start, this.#at);
     return token;

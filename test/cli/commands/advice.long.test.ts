@@ -169,9 +169,10 @@ await t.test("the advice for a compressed backup works", async (t) => {
   t.match(await ayes("restore", "plain", "restored"), { code: 0 });
 });
 
-await t.test("a script that ignores the configured URL names the command that uses it", async (t) => {
+await t.test("a script that would ignore the configured URL is refused", async (t) => {
   const local = await ayes("--replicas", "1", "--execute", "put place here");
-  t.match(local, { code: 0, err: /^warning: .* ayes-data, not at the URL from AYES_URL.*`ayes exec`/ });
+  t.match(local, { code: 2, err: /^error: nothing was run.* the URL from AYES_URL.*`ayes exec`.*--data ayes-data/ });
+  t.match(await ayes("--data", "ayes-data", "--replicas", "1", "--execute", "put place here"), { code: 0 });
   t.match(await ayes("exec", "put place there"), { code: 0, err: /^$/ });
   t.match(await cluster.get("place"), { value: "there" });
   t.match(await ayes("--data", "ayes-data", "--execute", "get place"), { out: "here\n", err: /^$/ });

@@ -43,7 +43,7 @@ t.test("a comment ends with its line, and a list of operations continues after i
 /** A mark in a list of deletions also gets a question, which `typed-lines.test.ts` covers. */
 function meaningOf(statements: readonly Statement[]): object[] {
   return statements.map(({ question, ...rest }) => {
-    const { ambiguity: _, runsAs: __, ...meaning } = rest;
+    const { ambiguity: _, ...meaning } = rest;
     return question === undefined ? rest : meaning;
   });
 }

@@ -7,7 +7,7 @@ t.test("a key in brackets is a composite key", async (t) => {
   t.same(parse('get ["a", 5.0, true]; del ["a"]; keys ["a"]; tx put ["a",1] [2], check ["b"] exists'), [
     { kind: "get", key: ["a", 5, true], options: {} },
     { kind: "step", step: { kind: "del", key: ["a"] } },
-    { kind: "keys", prefix: ["a"], limit: 100, options: {} },
+    { kind: "keys", prefix: ["a"], options: {} },
     {
       kind: "tx",
       options: {},

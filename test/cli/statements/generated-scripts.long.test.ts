@@ -7,13 +7,15 @@ import { Readable } from "node:stream";
 import { pathToFileURL } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { Random } from "../../../cli/prove/simulation/random.js";
+import { refusalOf } from "../../../cli/statements/doubts.js";
 import { pieces } from "../../../cli/statements/parsing/pieces.js";
+import type { Statement } from "../../../cli/statements/statement.js";
 import { NO_HISTORY, releasedPackage } from "../../runtime/released.js";
 import { rounds, seeds } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
-import { generateScript } from "./script-generator.js";
+import { generateScript, type Script } from "./script-generator.js";
 
 const folder = temporaryFolder(t);
 /** Transaction ids, times, and fields that depend on them. */
@@ -24,7 +26,11 @@ async function meaningOf(text: string, cut: typeof pieces = pieces): Promise<obj
   const found: object[] = [];
   for await (const piece of cut(Readable.from([text]))) {
     if (piece.problem) throw new Error(`${piece.problem.message} in ${JSON.stringify(piece.text)}`);
-    found.push(...piece.statements.map(({ ambiguity: _, runsAs: __, question: ___, ...meaning }) => meaning));
+    for (const statement of piece.statements) {
+      // The last release has `runsAs`, and applies the default limit of `keys` when it parses.
+      const { ambiguity: _, question: __, runsAs: ___, ...meaning } = statement as Statement & { runsAs?: string };
+      found.push(meaning.kind === "keys" ? { limit: 100, ...meaning } : meaning);
+    }
   }
   return found;
 }
@@ -36,7 +42,8 @@ async function run(main: string, name: string, script: string): Promise<{ code: 
   const options = { cwd: folder, env: { HOME: folder }, maxBuffer: 2 ** 28 };
   return new Promise((resolve) => {
     execFile(process.execPath, words, options, (error, out) => {
-      const results = out.replace(VARYING, "0").trimEnd();
+      // The last release shows the content of a file in `commit` as if it were bytes inside of a value.
+      const results = out.replace(VARYING, "0").replaceAll('"content":{"ayes:bytes"', '"content":{"bytes"').trimEnd();
       resolve({ code: error?.code ?? 0, results: results.split("\n") });
     });
   });
@@ -66,7 +73,15 @@ t.test(
   "the noisy scripts and the last release give the results of the clean scripts",
   { skip: NO_HISTORY },
   async (t) => {
-    const scripts = seeds(rounds(20, 300)).map((seed) => generateScript(new Random(seed), true));
+    const scripts: Script[] = [];
+    for (const seed of seeds(rounds(40, 600))) {
+      const script = generateScript(new Random(seed), true);
+      // The last release runs an ambiguous write.
+      let refusal: unknown;
+      for await (const { statements = [] } of pieces(Readable.from([script.clean])))
+        refusal ??= await refusalOf(statements);
+      if (!refusal) scripts.push(script);
+    }
     const all = (form: "clean" | "noisy"): string => scripts.map((script) => `${script[form]}scan\nls\n`).join("");
     const expected = await run(MAIN, "clean", all("clean"));
     t.ok(expected.results.filter((line) => line.includes('"committed"')).length >= 10);

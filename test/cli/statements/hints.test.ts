@@ -77,8 +77,8 @@ t.test("a star is no wildcard", async (t) => {
     ["get user/*", "scan user/"],
     ["ls *.txt", "ls"],
     ["del user/*", "del --prefix user/"],
-    ["del x *", 'del --prefix ""'],
-    ["del user/* --prefix", "del --prefix user/"],
+    ["del x *", "del --all"],
+    ["del user/* --prefix --yes", "del --prefix user/"],
   ] as const) {
     t.match(
       await run(line),
@@ -87,7 +87,7 @@ t.test("a star is no wildcard", async (t) => {
     );
   }
   t.match(wildcardHint({ kind: "follow", prefix: "u*", since: undefined }, undefined, "ayes "), /type: ayes watch u\)/);
-  t.match(await run("del --prefix user/"), /deleted 1 key/, "the hint works");
+  t.match(await run("del --prefix user/ --yes"), /deleted 1 key/, "the hint works");
   for (const line of ["keys a*", "get a*b", "keys none"]) t.notMatch(await run(line), /ordinary/, line);
   t.equal(await promptOn(cluster, PIPE)("keys *"), 'no key starts with "*"');
   t.match(await run("scan *"), /^no key starts with "\*"\n/);
@@ -105,7 +105,7 @@ t.test("options of a transaction, and commands of other prompts", async (t) => {
   t.match(await run("rm a --deadline 5"), contains("`tx --deadline VALUE rm ...`"));
   t.match(await run("clear"), /Ctrl-L clears the screen. `del PREFIX --prefix` deletes a range/);
   t.match(await run("reset"), /to start afresh, stop the cluster .* delete its data folder/);
-  t.match(await run("FLUSHALL"), /`del "" --prefix` deletes all keys/);
+  t.match(await run("FLUSHALL"), /`del --all` deletes all keys/);
   t.match(await run("exists a"), /`check KEY exists`/);
   t.match(await run("get user/ --prefix"), /`scan PREFIX` reads the keys/);
 });

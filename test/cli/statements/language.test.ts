@@ -129,7 +129,7 @@ t.test("every command, in any case", async (t) => {
     { kind: "log", node: "n1", limit: 5 },
   ]);
   t.same(parse("keys; keys user/ --limit 3"), [
-    { kind: "keys", prefix: "", limit: 100, options: {} },
+    { kind: "keys", prefix: "", options: {} },
     { kind: "keys", prefix: "user/", limit: 3, options: {} },
   ]);
   t.same(parse("timing on; \\timing; timing OFF"), [

@@ -27,10 +27,8 @@ t.test("del --prefix counts the keys under all prefixes of a token", async (t) =
     asked.push(question);
     return false;
   };
-  await new Session(embedded(client), fileReader(undefined), undefined, refuse).run(
-    parse('del "" --prefix')[0] as Request,
-  );
-  t.same(asked, ['Delete 3 keys with the prefix ""?']);
+  await new Session(embedded(client), fileReader(undefined), undefined, refuse).run(parse("del --all")[0] as Request);
+  t.same(asked, ["Delete all keys (3 keys)?"]);
 });
 
 t.test("keys waits for a decision that is on its way", async (t) => {

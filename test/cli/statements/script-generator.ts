@@ -32,7 +32,8 @@ const VALUES = ["1", "-5", "tea", "null", '"a # b"', "'; -- c'", '{"a": "# b"}',
 const FILES = ["f", "g", "h/#1"];
 /** After these statements a mark would be the first argument, so their comment needs a semicolon. */
 const AWAITS_ARGUMENT = /^(scan|keys|ls|trace|step|watch)( --\w+( \S+)?)*$/;
-const EXAMPLES = COMMAND_NAMES.flatMap((name) => describe(name).examples);
+/** The last release has no `--ttl` for `add`. */
+const EXAMPLES = COMMAND_NAMES.flatMap((name) => describe(name).examples).filter((one) => !/^add .*--ttl/.test(one));
 
 /** A script that can run has no statement whose result depends on timing. Any other script also has the examples of every command. */
 export function generateScript(random: Random, canRun: boolean): Script {

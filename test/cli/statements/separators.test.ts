@@ -149,7 +149,7 @@ t.test("a `tx` or `race` of one operation before a write is shown with commas", 
   t.same(clear.flatMap(ambiguities), []);
 });
 
-t.test("a person's ambiguous line is refused as a whole, and a script's runs with a warning", async (t) => {
+t.test("an ambiguous line is refused as a whole, also in a script", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
   const run = async (text: string, isInteractive: boolean) => {
@@ -161,11 +161,12 @@ t.test("a person's ambiguous line is refused as a whole, and a script's runs wit
   };
   await run("put a 1; put b 1", true);
   t.match(await run("put c 1; del a put b 2", true), { code: 2, err: /^error: nothing was run/, keys: /^a,b$/ });
-  t.match(await run("put c 1; del a put b 2", false), { code: 0, err: /^warning: .*semicolon/, keys: /^c$/ });
+  t.match(await run("put c 1; del a put b 2", false), { code: 2, err: /^error: .*semicolon/, keys: /^a,b$/ });
+  await run("del a b; put c 1", false);
   const split = "tx put d 1; del c";
   t.match(await run(split, true), { code: 2, err: /^error: nothing was run.*\n +tx put d 1, del c\n/, keys: "c" });
-  t.match(await run(split, false), { code: 0, err: /^warning: this runs as separate transactions/, keys: "d" });
-  t.match(await run("tx put e 1, del d", true), { code: 0, err: "", keys: "e" });
+  t.match(await run(split, false), { code: 2, err: /^error: nothing was run/, keys: /^c$/ });
+  t.match(await run("tx put e 1, del c", false), { code: 0, err: "", keys: /^e$/ });
 });
 
 t.test("put accepts the equals sign that traces show", async (t) => {

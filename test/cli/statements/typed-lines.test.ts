@@ -19,6 +19,12 @@ t.teardown(() => cluster.close());
 /** Runs a text as with `--continue`, after the keys a, b and -p have been stored. */
 async function run(text: string, options?: ConstructorParameters<typeof Runner>[2]) {
   await cluster.transact(["a", "b", "-p"].map((key) => ({ op: "put", key, value: 1 })));
+  return { ...(await script(text, options)), keys: await cluster.keys("") };
+}
+
+const said = async (text: string) => (await script(text)).said;
+
+async function script(text: string, options?: ConstructorParameters<typeof Runner>[2]) {
   let said = "";
   const write = (chunk: Buffer, _: unknown, done: () => void): void => {
     said += chunk;
@@ -27,7 +33,7 @@ async function run(text: string, options?: ConstructorParameters<typeof Runner>[
   const printer = new Printer(PIPE, new Writable({ write }), new Writable({ write }));
   const runner = new Runner(new Session(embedded(cluster), fileReader(undefined)), printer, options);
   const code = await runLines(Readable.from([`${text}\n`]), runner, printer, { keepGoing: true });
-  return { code, said, keys: await cluster.keys("") };
+  return { code, said };
 }
 
 t.test("a quote inside a word that would swallow a statement is named, and none of its lines runs", async (t) => {
@@ -89,9 +95,40 @@ t.test(
   },
 );
 
-t.test("a script deletes a word that looks like an option or a comment, and warns", async (t) => {
-  const warning = 'runs as a deletion of 3 keys, but "-p" looks like an option. If it is a key, put it in quotes: "-p"';
-  t.match(await run("del a -p 7500"), { code: 0, said: contains(warning), keys: ["b"] });
+t.test("a script deletes by a prefix only with --yes, and never by an empty one", async (t) => {
+  const untouched = { code: 2, keys: ["-p", "a", "b"] };
+  for (const line of ["del b; del a --prefix", "del --all", 'del "" --prefix --yes', "del a --all --yes"])
+    t.match(await run(line), untouched, line);
+  t.same((await run("del a --prefix --yes")).keys, ["-p", "b"]);
+  t.same((await run("del --all --yes")).keys, []);
+});
+
+t.test("a transaction whose begin fails writes nothing", async (t) => {
+  for (const begin of ["begn", "bgein", "BEGIN --nonsense", "multi", "start transaction now"])
+    t.same((await run(`${begin}\ndel a\ncommit\ndel b`)).keys, ["-p", "a"], begin);
+  t.same((await run("gett a\ndel a")).keys, ["-p", "b"]);
+});
+
+t.test("a pipe lists everything, and keys sees the open transaction", async (t) => {
+  const keys = Array.from({ length: 10_100 }, (_, index) => `many/${10_000 + index}`);
+  for (let at = 0; at < keys.length; at += 1000)
+    await cluster.transact(keys.slice(at, at + 1000).map((key) => ({ op: "put", key, value: 1 })));
+  t.equal(await said("keys many/"), `${keys.join("\n")}\n`);
+  t.equal(await said("scan many/ --reverse"), `${keys.toReversed().join("\t1\n")}\t1\n`);
+  t.match(await said("keys many/ --limit 1"), /^many\/10000\n\(more keys exist/);
+  await cluster.clear({ prefix: "many/" });
+  t.match(await said("begin; put many/1 1; keys many/; rollback"), /^many\/1$/m);
+});
+
+t.test("write reads a file whose name is escaped or partly quoted", async (t) => {
+  for (const word of ["price\\ list.csv", '"price list".csv', "price' 'list.csv"])
+    t.match(parse(`write a ${word}`), [{ step: { body: { file: "price list.csv" } } }], word);
+  t.match(parse("write a 'it'\\''s'"), [{ step: { body: { text: "it's" } } }]);
+});
+
+t.test("a script refuses a word that looks like an option or a comment", async (t) => {
+  const warning = 'nothing was run, because "-p" looks like an option. If it is a key, put it in quotes: "-p"';
+  t.match(await run("del a -p 7500"), { code: 2, said: contains(warning), keys: ["-p", "a", "b"] });
   for (const line of ["del old #keep new", "del # old", "delete a //b", "del a /* b */", "rm a.txt #old"])
     t.match(parse(line), [{ ambiguity: /looks like a comment/ }], line);
   for (const line of ["del -p a", "del a -dry-run", "del a —prefix", "ayes> del a -?", "rm -rf drafts"])
@@ -114,7 +151,7 @@ t.test("a terminal asks before any statement of the line runs", async (t) => {
   t.same(asked, Array(2).fill('"-p" looks like an option. Run this as a deletion of 2 keys?'));
 });
 
-t.test("a quote between two letters keeps its meaning, but a terminal asks and a script warns", async (t) => {
+t.test("a quote between two letters keeps its meaning, but a terminal asks and a script refuses", async (t) => {
   const asked: string[] = [];
   const answering = (answer: boolean) => ({
     isInteractive: true,
@@ -131,7 +168,11 @@ t.test("a quote between two letters keeps its meaning, but a terminal asks and a
     /^o'b o'n means "ob on", .* "-p" looks like an option/,
     /^rock'n'roll means/,
   ]);
-  t.match(await run("del rock'n'roll"), { code: 0, said: /warning: .*rock'n'roll means "rocknroll"/, keys });
+  t.match(await run("del rock'n'roll"), {
+    code: 2,
+    said: /rock'n'roll means "rocknroll"/,
+    keys: [...keys, "rocknroll"],
+  });
   for (const word of ["'tis; put y O'Neil", "Jr.'s; put y O'Neil", 'say"hi"there', "l'été'"])
     t.match(parse(`put x ${word}`), [{ question: /without its quotes/ }], word);
   for (const word of [`"O'Brien"`, "O\\'Brien", "'it'\\''s'", "v='a b'", "O’Brien", `{"a":"b'c'd"}`])

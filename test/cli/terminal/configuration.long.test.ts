@@ -108,5 +108,5 @@ t.test("a cluster is opened as files and variables say", async (t) => {
   t.match(JSON.parse(out), { data: join(folder, "small"), nodes: [{ id: "c1" }, { id: "n1" }] });
   t.equal(await stop(), 0);
   // `ayes` opens the same one.
-  t.match(await runAyes(folder, ["-e", "put a 1"], { ...env, AYES_CONFIG: "small.conf" }), { code: 0 });
+  t.match(await runAyes(folder, ["-e", "put a 1"], { ...env, AYES_URL: "", AYES_CONFIG: "small.conf" }), { code: 0 });
 });

@@ -16,7 +16,7 @@ t.test("in an option, a variable and a settings file", async (t) => {
   t.match(await config(["--data=~/shop"]), inHome);
   t.match(await config([], { AYES_DATA: "$HOME/shop" }), inHome);
   writeFileSync(join(HOME, ".ayesrc"), "data = ~/shop\nreplicas = 1\n");
-  t.match(await runAyes(project, ["--execute", "status"], { HOME }), { code: 0 });
+  t.match(await runAyes(project, ["--execute", "status"], { HOME, AYES_URL: "" }), { code: 0 });
   t.same([existsSync(join(HOME, "shop")), existsSync(join(project, "~"))], [true, false]);
 });
 
