@@ -24,7 +24,7 @@ const requestOf = (method: string, path: string, headers: Headers, body: Body) =
 const toServer = async (method: string, path: string, headers: Headers = {}, body?: Body) =>
   replyOf(await fetch(requestOf(method, path, headers, body)));
 const toDatabase: typeof toServer = async (method, path, headers = {}, body) =>
-  replyOf(await database.dashboard()(requestOf(method, path, headers, body)));
+  replyOf(await database.dashboard({ authorize: () => true })(requestOf(method, path, headers, body)));
 const PAYMENT = JSON.stringify({ operations: [{ op: "add", key: "paid", delta: 10 }] });
 const LARGE = randomBytes(200_000);
 
@@ -66,7 +66,7 @@ for (const [name, app, ask] of [
       t.same(await see(), before);
     }
     const reused = await ask("PUT", "/v1/keys/other", { "idempotency-key": "key-0" }, "2");
-    t.match(reused, { status: 409, body: { error: { code: "id-reused" } } });
+    t.match(reused, { status: 422, body: { error: { code: "id-reused" } } });
   });
 
   t.test(`a repeated conditional upload gets its first answer in ${name}`, async (t) => {
