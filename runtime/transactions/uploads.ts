@@ -152,20 +152,20 @@ export class StoreUploads implements Uploads {
   /** The transaction gets the change before this waits for anything, because the transaction can end during a wait. */
   #change(transaction: unknown, kept: string[], deleted: string[], delayMs: unknown = 0): Promise<void> | undefined {
     if (kept.length + deleted.length === 0) return undefined;
-    const sends = deleted.map((key) =>
-      this.#deletions.requested(this.#storage.checkKey(key), checkDuration(delayMs, "delayMs")),
-    );
+    const keys = deleted.map((key) => this.#storage.checkKey(key));
+    const canWait = transaction === undefined || transaction instanceof Attempt || !isSynchronous(transaction);
+    const { sends, ready } = this.#deletions.requested(keys, checkDuration(delayMs, "delayMs"), canWait);
     const keeping = kept.length > 0 ? new Keeping(this.#deletions, kept) : undefined;
     const expect = (): undefined => void (sends.length > 0 && this.#sweeper.expect());
-    if (transaction === undefined) return this.#commit(keeping, sends).then(expect);
+    if (transaction === undefined) return this.#commit(keeping, sends, ready).then(expect);
     if (!(transaction instanceof Attempt))
-      return this.#inApplication(transaction, keeping, sends)?.then(expect) ?? expect();
+      return this.#inApplication(transaction, keeping, sends, ready)?.then(expect) ?? expect();
     this.#draftOf(transaction).onEnd(expect);
-    return this.#inFunction(transaction, keeping, sends);
+    return Promise.all([this.#inFunction(transaction, keeping, sends), ready]).then(() => undefined);
   }
 
-  async #commit(keeping: Keeping | undefined, sends: readonly Send[]): Promise<void> {
-    await Promise.all([keeping?.confirm(), this.#prepare()]);
+  async #commit(keeping: Keeping | undefined, sends: readonly Send[], versions: unknown): Promise<void> {
+    await Promise.all([keeping?.confirm(), this.#prepare(), versions]);
     await commitChanges(this.#jobs.keys, ...(keeping ? [keeping.withdrawal] : []), ...sends);
   }
 
@@ -173,12 +173,13 @@ export class StoreUploads implements Uploads {
     transaction: unknown,
     keeping: Keeping | undefined,
     sends: readonly Send[],
+    versions: unknown,
   ): Promise<void> | undefined {
     const [{ writer }, jobs] = [this.#jobs.store, sends.map(({ job }) => job)];
     let ready: Promise<unknown> | undefined;
     if (isSynchronous(transaction)) keeping?.confirmNow();
-    else if (keeping || this.#storage.id === undefined)
-      ready = handled(Promise.all([keeping?.confirm(), this.#storage.identify()]));
+    else if (keeping || versions || this.#storage.id === undefined)
+      ready = handled(Promise.all([keeping?.confirm(), this.#storage.identify(), versions]));
     return keeping
       ? writer.withdrawIn(transaction, keeping.withdrawal, jobs, ready)
       : writer.sendIn(transaction, jobs, ready);

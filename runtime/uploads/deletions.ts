@@ -4,8 +4,10 @@
  */
 
 import { createHash } from "node:crypto";
+import { setMaxListeners } from "node:events";
 import { AyesError } from "../api/errors.js";
 import { UPLOAD_QUEUES } from "../api/upload-queues.js";
+import { within } from "../async/deadline.js";
 import { printable, warn } from "../diagnostics/warnings.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
 import { draftOf } from "../jobs/job-draft.js";
@@ -15,9 +17,11 @@ import { commit } from "../jobs/key-requests.js";
 import { DAY_MS } from "../jobs/policy.js";
 import { compact } from "../support/defined-properties.js";
 import { checkName } from "../validation/names.js";
-import type { Storage } from "./storage.js";
+import type { Meant, Storage } from "./storage.js";
 
 const NAME_CHARACTERS = 50;
+/** How long a request waits for the versions of its files. An outage of the storage must not fail its transaction. */
+const VERSION_MS = 2000;
 
 /** The data of a job. Its reason is `requested` for a call of `delete`, and `repeated` for the second deletion. */
 export type Deletion = {
@@ -26,6 +30,8 @@ export type Deletion = {
   /** The id of the storage, or its label if a synchronous call could not wait for the id. The jobs of 0.4.0 lack it. */
   storage?: string | undefined;
   maxBytes?: number | undefined;
+  /** A requested deletion spares any other file. */
+  meant?: Meant | undefined;
 };
 export type Send = JobChange & { kind: "send" };
 
@@ -61,9 +67,27 @@ export class Deletions {
     return [this.withdrawal([key], ["repeated"]), first, sendOf(this, { key, reason: "repeated" }, DAY_MS)];
   }
 
-  /** It replaces the first job of a provisional file, which therefore cannot be kept any more. */
-  requested(key: string, delayMs: number): Send {
-    return sendOf(this, { key, reason: "requested" }, delayMs, true);
+  /**
+   * Each job replaces the first job of a provisional file, which therefore cannot be kept any more. If `ready` is set, the jobs know the
+   * versions of their files only when it has resolved. It never rejects.
+   */
+  requested(
+    keys: readonly string[],
+    delayMs: number,
+    canWait: boolean,
+  ): { sends: Send[]; ready: Promise<unknown> | undefined } {
+    const { storage } = this;
+    const deletions = keys.map((key): Deletion => ({ key, reason: "requested", meant: Date.now() }));
+    const sends = deletions.map((deletion) => sendOf(this, deletion, delayMs, true));
+    if (!storage.versionOf || keys.length === 0 || !(canWait || storage.isLocal)) return { sends, ready: undefined };
+    const late = new AbortController();
+    setMaxListeners(0, late.signal);
+    const asked = deletions.map(async (deletion) => {
+      const version = storage.versionOf?.(deletion.key, late.signal);
+      deletion.meant = typeof version === "string" ? version : await version;
+    });
+    const all = Promise.allSettled(asked);
+    return { sends, ready: storage.isLocal ? undefined : within(VERSION_MS, all).then(() => late.abort()) };
   }
 
   /** All causes have the same error, so that a client who makes up keys does not learn which files exist. */

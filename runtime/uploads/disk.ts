@@ -1,7 +1,7 @@
 /** Keeps uploads in a folder. A file is written under another name, flushed and renamed, so that a key never names half a file. */
 
 import { createHash } from "node:crypto";
-import { existsSync, lstatSync, mkdirSync, type Stats } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, type Stats, unlinkSync } from "node:fs";
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { fileFlushed, flushFile, flushFolder, folderFlushed, replaceFile, retryHeld } from "../../storage/system.js";
@@ -11,7 +11,7 @@ import { messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
 import { explainDeniedAccess } from "../validation/permission-model.js";
 import { FolderMark, MARK } from "./folder-mark.js";
-import { type Content, checkPortableKey, Storage } from "./storage.js";
+import { type Content, checkPortableKey, isMeant, type Meant, Storage } from "./storage.js";
 
 /** Stores uploads in a folder, which it creates if necessary. The key of a file is its path within that folder. */
 export function disk(folder: string): UploadStorage {
@@ -40,6 +40,7 @@ type Place = { file: string; partial: string; folders: string[] };
 
 class DiskStorage extends Storage {
   readonly label: string;
+  override readonly isLocal = true;
   readonly #root: string;
   /** A volume can come or go during an operation, so a check of the mark both precedes and follows each one. */
   readonly #mark: FolderMark;
@@ -114,12 +115,23 @@ class DiskStorage extends Storage {
     return entry?.isFile() ? entry.size : undefined;
   }
 
+  override versionOf(key: string): string {
+    const { file, folders } = this.#placeOf(key);
+    const entry = entryAt(file);
+    this.#mark.requireVolume(folders);
+    return entry ? versionIn(entry) : "";
+  }
+
   /** The partial file goes first, because a write could still rename it. */
-  async delete(key: string): Promise<void> {
+  async delete(key: string, _mayBePartial: boolean, _signal: AbortSignal, meant?: Meant): Promise<void> {
     const { file, partial, folders } = this.#placeOf(key);
     this.#mark.requireVolume(folders);
     await retryHeld(() => unlink(partial)).catch(unlessMissing);
-    await retryHeld(() => unlink(file)).catch(unlessMissing);
+    // Both calls are synchronous, so that no code of this process runs between them.
+    await retryHeld(async () => {
+      const entry = lstatSync(file);
+      if (isMeant(meant, versionIn(entry), Math.floor(entry.mtimeMs))) unlinkSync(file);
+    }).catch(unlessMissing);
     await folderFlushed(dirname(file)).catch(unlessMissing);
     this.#mark.requireVolume(folders);
   }
@@ -134,6 +146,11 @@ class DiskStorage extends Storage {
     const partial = join(dirname(file), `.ayes-${createHash("sha256").update(key).digest("hex")}.partial`);
     return { file, partial, folders };
   }
+}
+
+/** It leaves out the inode, which changes when the folder is moved to another volume. */
+function versionIn({ size, mtimeMs }: Stats): string {
+  return `${size}@${mtimeMs}`;
 }
 
 function entryAt(path: string): Stats | undefined {

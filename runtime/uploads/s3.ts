@@ -1,4 +1,4 @@
-/** Keeps uploads in a bucket of S3 or of a compatible server. It needs no conditional writes, tags or versions. */
+/** Keeps uploads in a bucket of S3 or of a compatible server. It works without conditional writes, tags or versions. */
 
 import type * as Sdk from "@aws-sdk/client-s3";
 import { AyesError } from "../api/errors.js";
@@ -7,7 +7,7 @@ import { copyOfArgument } from "../support/copied-arguments.js";
 import { messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
 import { requireObject } from "../validation/transactions.js";
-import { type Content, checkObjectKey, checkStorageId, Storage, statusOf } from "./storage.js";
+import { type Content, checkObjectKey, checkStorageId, isMeant, type Meant, Storage, statusOf } from "./storage.js";
 
 /** R2 takes only parts of one size, and S3 takes only 10,000 parts. So only the last 2,000 parts grow, up to 4 GiB. */
 const PART_BYTES = 8 * 2 ** 20;
@@ -159,26 +159,48 @@ class S3Storage extends Storage {
 
   /** Without the permission `s3:ListBucket`, S3 answers 403 for a missing object. */
   async confirm(key: string, abortSignal: AbortSignal): Promise<number | undefined> {
-    const { HeadObjectCommand } = await loadSdk();
     try {
-      const head = await this.#client.send(new HeadObjectCommand(this.#targetOf(key)), { abortSignal });
       // A file of an unknown size must not pass a limit.
-      return head?.ContentLength ?? Number.POSITIVE_INFINITY;
+      return (await this.#head(key, abortSignal)).ContentLength ?? Number.POSITIVE_INFINITY;
     } catch (error) {
       if (statusOf(error) === 404 || (statusOf(error) === 403 && this.written.get(key) === undefined)) return undefined;
       throw error;
     }
   }
 
+  override versionOf(key: string, abortSignal: AbortSignal): Promise<string> {
+    return this.#head(key, abortSignal).then(versionIn, (error) =>
+      statusOf(error) === 404 ? "" : Promise.reject(error),
+    );
+  }
+
+  async #head(key: string, abortSignal: AbortSignal): Promise<Partial<Sdk.HeadObjectOutput>> {
+    const { HeadObjectCommand } = await loadSdk();
+    return (await this.#client.send(new HeadObjectCommand(this.#targetOf(key)), { abortSignal })) ?? {};
+  }
+
   /** The uploads are aborted first, because one of them could still be completed. The object is deleted even if that fails. */
-  async delete(key: string, mayBePartial: boolean, abortSignal: AbortSignal): Promise<void> {
-    const { DeleteObjectCommand } = await loadSdk();
+  async delete(key: string, mayBePartial: boolean, abortSignal: AbortSignal, meant?: Meant): Promise<void> {
     try {
       if (mayBePartial) await this.#abortUploads(key, { abortSignal });
     } finally {
-      const deletion = new DeleteObjectCommand(this.#targetOf(key));
-      await this.#client.send(deletion, { abortSignal }).catch(unless("NoSuchKey"));
+      await this.#deleteObject(key, abortSignal, meant);
     }
+  }
+
+  /** A HEAD request cannot tell a missing object from a missing bucket or permission, so the deletion is sent after such an error too. */
+  async #deleteObject(key: string, abortSignal: AbortSignal, meant: Meant | undefined): Promise<void> {
+    const { DeleteObjectCommand } = await loadSdk();
+    const unlessHidden = (error: unknown): Promise<never> | undefined =>
+      statusOf(error) === 404 || statusOf(error) === 403 ? undefined : Promise.reject(error);
+    const head = meant === undefined ? undefined : await this.#head(key, abortSignal).catch(unlessHidden);
+    if (head && !isMeant(meant, versionIn(head), Number(head.LastModified ?? 0))) return;
+    const send = (condition: object): Promise<unknown> =>
+      this.#client.send(new DeleteObjectCommand({ ...this.#targetOf(key), ...condition }), { abortSignal });
+    // No object has the empty tag. A server without conditional deletions ignores the condition, or answers 501.
+    await send(meant === undefined ? {} : { IfMatch: head ? head.ETag : '""' })
+      .catch((error) => (statusOf(error) === 501 ? send({}) : statusOf(error) === 412 || Promise.reject(error)))
+      .catch(unless("NoSuchKey"));
   }
 
   /** The uploads of the key itself come before those of longer keys, so the first page has them. */
@@ -197,6 +219,10 @@ class S3Storage extends Storage {
     const shared = Object.entries(parameters).filter(([name]) => SHARED.test(name));
     return { ...Object.fromEntries(shared), Bucket: this.#bucket, Key: key };
   }
+}
+
+function versionIn({ ETag, LastModified, VersionId = "" }: Partial<Sdk.HeadObjectOutput>): string {
+  return `${ETag}@${Number(LastModified)}${VersionId}`;
 }
 
 /** The status 404 would also stand for a missing bucket. */

@@ -20,6 +20,19 @@ const ID_CHARACTERS = 300;
 export type Headers = { type: string | undefined; ownType: string | undefined; parameters: object };
 export type Content = Headers & { chunks: AsyncIterable<Uint8Array> };
 
+/** The file that a deletion is meant for: its version, or the time of the request if the storage could not be asked. No file has the version "". */
+export type Meant = string | number;
+
+export function isMeant(meant: Meant | undefined, version: string, modifiedAt: number): boolean {
+  if (typeof meant !== "string") return meant === undefined || modifiedAt <= meant;
+  return meant.endsWith("@") ? version.startsWith(meant) : version === meant;
+}
+
+/** A version has its time after an "@". A file that was copied to another storage has a new time, so only the rest can be compared. */
+export function meantAfterMove(meant: Meant | undefined): Meant | undefined {
+  return typeof meant === "string" ? meant.replace(/@[^@]*$/, "@") : meant;
+}
+
 export abstract class Storage implements UploadStorage {
   abstract readonly label: string;
   /** What a deletion stores, so that it runs only in this storage. It can be undefined until `identify` has resolved. */
@@ -61,8 +74,13 @@ export abstract class Storage implements UploadStorage {
     throw new AyesError("invalid", detail, { next: "use app.transaction(), and pass its `t` as the transaction" });
   }
 
-  /** Succeeds if the file is missing. With `mayBePartial`, it also removes what an unfinished write has left. */
-  abstract delete(key: string, mayBePartial: boolean, signal: AbortSignal): Promise<void>;
+  /** What tells the file from a later file with the same key. */
+  versionOf?(key: string, signal: AbortSignal): string | Promise<string>;
+  /** `versionOf` returns no promise. */
+  readonly isLocal: boolean = false;
+
+  /** Succeeds if the file is missing, or is not the one that is `meant`. With `mayBePartial`, it also removes what an unfinished write has left. */
+  abstract delete(key: string, mayBePartial: boolean, signal: AbortSignal, meant?: Meant): Promise<void>;
 }
 
 export function checkStorageId(id: unknown): string {

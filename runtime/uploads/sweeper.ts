@@ -22,7 +22,7 @@ import { Bounded } from "../support/bounded-map.js";
 import { tryOr } from "../support/thrown-values.js";
 import { CopyGuard } from "./copies.js";
 import { deletionIn, queueOf, reportHeld } from "./deletions.js";
-import { inTime, type Storage, storageFailure } from "./storage.js";
+import { inTime, meantAfterMove, type Storage, storageFailure } from "./storage.js";
 import { Storages } from "./storages.js";
 
 const POLICY = { ...DEFAULT_POLICY, keepMs: 0, maxAttempts: Number.POSITIVE_INFINITY };
@@ -196,9 +196,15 @@ export class Sweeper {
     try {
       const deletion = deletionIn(job);
       key = storage.checkKey(deletion.key);
+      const isMoved = deletion.storage !== storage.id && deletion.storage !== storage.label;
+      const meant = isMoved ? meantAfterMove(deletion.meant) : deletion.meant;
       const delay = await inTime(() => this.#jobs.sagas.commits.refusalOf(job, 0), this.#closing.signal);
       if (delay) ending = delay;
-      else await inTime((signal) => storage.delete(key, deletion.reason !== "requested", signal), this.#closing.signal);
+      else
+        await inTime(
+          (signal) => storage.delete(key, deletion.reason !== "requested", signal, meant),
+          this.#closing.signal,
+        );
     } catch (error) {
       const { code, message } = storageFailure(storage, "delete", key, error);
       if (code === "store-refused") denied.add(job.id);

@@ -56,6 +56,22 @@ const CASES: Record<string, (t: Test, setting: Setting) => Promise<void>> = {
     t.same(await server.keys(Bucket), []);
   },
 
+  async "a deletion spares the next file of its key, and deletes an unchanged file"(
+    t,
+    { server, app, Bucket, uploads },
+  ) {
+    const put = (Key: string, Body: string) => server.client.send(new PutObjectCommand({ Bucket, Key, Body }));
+    const queue = app.queue(`ayes-uploads.${uploads.name}`);
+    await queue.pause();
+    for (const key of ["rewritten", "unchanged"]) await put(key, "old");
+    await app.transaction((transaction) => uploads.replace(["rewritten", "unchanged"], [], { transaction }));
+    await uploads.delete("new");
+    for (const key of ["rewritten", "new"]) await put(key, "new");
+    await queue.resume();
+    await uploads.sweep();
+    t.same([await server.keys(Bucket), (await queue.counts()).waiting], [["new", "rewritten"], 0]);
+  },
+
   async "a file has parameters of its own, and a Blob its type"(t, { server, Bucket, uploads }) {
     for (const size of [1, PART + 1]) {
       const blob = new Blob([LARGE.subarray(0, size)], { type: "image/gif" });

@@ -1,6 +1,6 @@
 /** A deletion runs only in the storage that was meant, and the application's own driver is checked. */
 
-import { appendFileSync, cpSync, readFileSync } from "node:fs";
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { until } from "../../../cli/terminal/polling.js";
 import { customStorage, sqlite } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
@@ -38,6 +38,17 @@ t.test(
     t.same(await moved.survivors(), []);
   },
 );
+
+t.test("a deletion spares the next file of its key, and deletes an unchanged file", { skip: NO_SQLITE }, async (t) => {
+  const { app } = await inSqlite(t);
+  const s = new Scene(app);
+  const [rewritten, unchanged, missing] = [await s.kept(), await s.kept(), "pictures/missing.png"];
+  await app.queue(s.queue).pause();
+  await s.uploads.replace([rewritten, unchanged, missing], []);
+  for (const key of [rewritten, missing]) writeFileSync(`${s.folder}/${key}`, "the next file");
+  await app.queue(s.queue).resume();
+  t.same(await s.survivors(), [rewritten, missing].sort());
+});
 
 t.test("a sweep goes on behind deletions that the storage denies", { skip: NO_SQLITE }, async (t) => {
   const [{ app }, deleted] = [await inSqlite(t), [] as string[]];
