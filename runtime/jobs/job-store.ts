@@ -168,14 +168,15 @@ export type JobChange =
   | { kind: "send"; job: NewJob; waitsBriefly?: boolean }
   /**
    * Cancels the waiting, running or failed job with this id, and its replacement. A running job keeps its lease until it is finished.
-   * With `freesId`, the id no longer deduplicates.
+   * The id no longer deduplicates.
    */
   | {
       kind: "cancel";
       queue: string;
       id: string;
       keepMs: number;
-      freesId?: boolean;
+      /** The saga of a removed child is not parked. */
+      isRemoval?: boolean;
       /** A teardown has changed the job's saga already, and splits a commit that is too large instead of losing its records. */
       isOfTeardown?: true;
       onChange?: () => void;

@@ -45,7 +45,7 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     "job.cancel compensates nothing",
     workload("compensation"),
     "sagas",
-    'await sagas.cancel(job, change.keepMs, change.kind === "cancel" && change.freesId);',
+    'await sagas.cancel(job, change.keepMs, change.kind === "cancel" && change.isRemoval);',
     'if (change.kind === "cancel") await sagas.cancel(job, change.keepMs);',
   ),
   planted(
@@ -123,7 +123,7 @@ export const SAGA_MUTANTS: readonly Mutant[] = [
     "ending.stepError && errorsWith(held, ending.stepError)",
     "undefined",
   ),
-  planted("a removed job keeps its id", workload("reused-id"), "../tables/endings", "freesId && ID_FREED", "false"),
+  planted("a cancelled job keeps its id", workload("reused-id"), "../tables/endings", "...ID_FREED,", ""),
   planted(
     "an event reaches the next job with the id",
     workload("event"),

@@ -50,7 +50,7 @@ async function changeIn(
     if (!(await isStill(t, keys, job))) return false;
     if (action === "retry") return transitions.retry(queue, job.id);
     if (action === "run") return transitions.wake(queue, job.id);
-    return transitions.cancel(queue, job.id, keepMs, action === "remove");
+    return transitions.cancel(queue, job.id, keepMs);
   };
   await t.read([...new Set(jobs.flatMap(firstReadsOf))]);
   // Concurrent lookups share their requests, and the loop then needs no more.

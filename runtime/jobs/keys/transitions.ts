@@ -160,6 +160,7 @@ export class Transitions {
     if (!job) return false;
     const { keepMs } = ending;
     this.#t.del(runningKey(job.queue, job.id));
+    if ("cancels" in ending && !job.row.isCancelled && !job.row.isReplaced) this.#t.del(sentKey(job.queue, job.id));
     if (job.row.isCancelled) await this.#leave(job, true);
     else if (ending.kind === "done") await this.#end(job, { state: "done", keepMs, result: ending.result });
     else if (!job.row.isReplaced && !("cancels" in ending)) await this.#requeue(job, ending);
@@ -181,7 +182,7 @@ export class Transitions {
   }
 
   /** Resolves with whether there was an unfinished job. */
-  async cancel(queue: string, id: string, keepMs: number, freesId = false): Promise<boolean> {
+  async cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
     const { queued, running, replacement } = await this.#find(queue, id, true);
     const isRunning = running !== undefined && !running.row.isCancelled;
     // The replacement leaves its group first, so that the end of the older job does not start it.
@@ -191,7 +192,7 @@ export class Transitions {
     if (replacement)
       this.#record({ queue, id, row: replacement }, { state: "cancelled", keepMs, data: data ?? "null" });
     const isFound = isRunning || (queued ?? replacement) !== undefined;
-    if (isFound && freesId) this.#t.del(sentKey(queue, id));
+    if (isFound) this.#t.del(sentKey(queue, id));
     return isFound;
   }
 

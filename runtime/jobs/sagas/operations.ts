@@ -86,7 +86,7 @@ export class Operations {
     const { store } = this.#parts;
     const [job] = await store.reader.get(queue, [id]);
     if (!job) return false;
-    const change = { kind: "cancel", queue, id, keepMs: 0, freesId: true } as const;
+    const change = { kind: "cancel", queue, id, keepMs: 0, isRemoval: true } as const;
     const isPending = isUploadQueue(queue) && job.errors.length === 0;
     const wasUnfinished = isPending
       ? await this.#withdrawDeletion(job, change)
@@ -182,7 +182,7 @@ export class Operations {
     let count = await write(jobs.filter((job) => !single.has(job)));
     await eachOf([...single], CONCURRENCY, async (job) => {
       const { queue, id } = job;
-      if (await this.#cancelUnchanged({ kind: "cancel", queue, id, keepMs, freesId: action === "remove" }, job))
+      if (await this.#cancelUnchanged({ kind: "cancel", queue, id, keepMs, isRemoval: action === "remove" }, job))
         count += 1;
     });
     return count;

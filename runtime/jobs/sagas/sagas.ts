@@ -286,7 +286,7 @@ async function apply(sagas: SagaTransitions, change: JobChange): Promise<JobChan
   } else if (change.kind === "cancel" || change.kind === "failed") {
     const job = change.kind === "cancel" ? change : change.job;
     await sagas.advance(job, "cancelled");
-    await sagas.cancel(job, change.keepMs, change.kind === "cancel" && change.freesId);
+    await sagas.cancel(job, change.keepMs, change.kind === "cancel" && change.isRemoval);
   }
   return change;
 }

@@ -13,7 +13,7 @@ import { nameOf } from "../reports.js";
 import { JOB_CHANGED } from "../selection/summary.js";
 import { cancelStatement, completionOf, IS_CANCELLABLE, leaseOf, underLease } from "./endings.js";
 import type { JobDatabase, JobHome } from "./job-database.js";
-import { heldByKeys, wouldMiss } from "./key-jobs.js";
+import { freeingIds, heldByKeys, wouldMiss } from "./key-jobs.js";
 import { dueNow, lockingUnchanged } from "./operations.js";
 import { addressingEvents, isReplaced } from "./reading/locating.js";
 import { adoptStatements } from "./sending/adopted-rows.js";
@@ -68,6 +68,7 @@ function* statementsFor(setting: Setting, changes: readonly JobChange[]): Script
   const { sql } = home;
   const jobs = changes.flatMap((change) => (change.kind === "send" ? change.job : []));
   const duplicates = yield* heldByKeys(sql, jobs, hasKeyIds);
+  freeCancelled(duplicates, changes);
   const adopted = changes.flatMap((change) => (change.kind === "adopt" ? [change.job] : []));
   const statements = yield* adoptStatements(sql, adopted);
   statements.unshift(...lockWaitsOf(home, changes));
@@ -84,9 +85,19 @@ function* statementsFor(setting: Setting, changes: readonly JobChange[]): Script
     if (change.kind === "send" || change.kind === "adopt" || change.kind === "unreplaced") continue;
     statements.push(...insertStatements(home, sent.splice(0)));
     if (needsLease(change)) statements.push(...(yield* fenced(setting, change, changes.slice(0, index), guards)));
-    else statements.push(yield* byId(setting, change));
+    else statements.push(...(yield* byId(setting, change)));
   }
   return { guards, statements: [...statements, ...insertStatements(home, sent)] };
+}
+
+/** The key of an id that this commit frees still exists. The cancellation of a job that has not been moved from keys fails the commit. */
+function freeCancelled(duplicates: Set<NewJob>, changes: readonly JobChange[]): void {
+  const cancelled = new Set<string>();
+  for (const change of duplicates.size > 0 ? changes : []) {
+    if (change.kind === "cancel") cancelled.add(nameOf(change));
+    if (change.kind === "send" && cancelled.has(nameOf(change.job)) && duplicates.delete(change.job))
+      change.job.isDuplicate = false;
+  }
 }
 
 function lockWaitsOf({ sql }: JobHome, changes: readonly JobChange[]): Fragment[] {
@@ -143,8 +154,8 @@ function* fenced(
 function* byId(
   { home: { sql }, hasKeyIds, migrate }: Setting,
   change: JobChange & { kind: "cancel" | "wake" | "withdraw" },
-): Script<Fragment> {
-  if (change.kind === "withdraw") return yield* withdrawing(sql, change);
+): Script<Fragment[]> {
+  if (change.kind === "withdraw") return [yield* withdrawing(sql, change)];
   const { kind, queue, id, onChange } = change;
   const isDelayed = q`reserved = ${OWNER} and state = 'waiting' and due_at > ${sql.now}`;
   const found = yield [
@@ -160,6 +171,6 @@ function* byId(
     throw new AyesError("declined", JOB_CHANGED);
   }
   if (found.some(([delayed]) => kind === "cancel" || Number(delayed) === 1)) onChange?.();
-  if (change.kind === "cancel") return cancelStatement(sql, change);
-  return q`${updateId(sql, queue, id, dueNow(sql))} and ${isDelayed}`;
+  if (change.kind === "wake") return [q`${updateId(sql, queue, id, dueNow(sql))} and ${isDelayed}`];
+  return [cancelStatement(sql, change), ...(yield* freeingIds(sql, found.length > 0 && hasKeyIds() ? [change] : []))];
 }

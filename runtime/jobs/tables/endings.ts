@@ -31,6 +31,7 @@ import { withError } from "../job-errors.js";
 import type { ClaimedJob, Ending, JobChange, NewJob } from "../job-store.js";
 import { errorColumns } from "./error-columns.js";
 import type { JobHome } from "./job-database.js";
+import { freeingIds } from "./key-jobs.js";
 import { insertStatements } from "./sending/inserts.js";
 
 /** A leased row under its lock. Undefined stands for null. */
@@ -42,7 +43,17 @@ type Held = Record<(typeof NUMBERS)[number], number | undefined> & {
   worker: string | undefined;
 };
 
-const NUMBERS = ["reserved", "turn", "attempt", "priority", "crashes", "due_at", "started_at", "kept_until"] as const;
+const NUMBERS = [
+  "reserved",
+  "turn",
+  "attempt",
+  "priority",
+  "crashes",
+  "due_at",
+  "started_at",
+  "kept_until",
+  "deduplicates_until",
+] as const;
 
 export function leaseText({ number, lease }: Lease): string {
   return `${number}.${lease}`;
@@ -112,7 +123,10 @@ function* statementsOf(home: JobHome, changes: readonly [Ending, RowChange][]): 
       notices.push(noticeOf(ending, ending.job.data ?? (yield* dataOf(sql, number))));
   }
   const rows = changes.map(([, row]) => row);
-  return [...updateEach(sql, rows), ...insertStatements(home, notices)];
+  const freed = changes.flatMap(([ending, row]) =>
+    "cancels" in ending && row.deduplicates_until === 0 ? ending.job : [],
+  );
+  return [...updateEach(sql, rows), ...(yield* freeingIds(sql, freed)), ...insertStatements(home, notices)];
 }
 
 function* dataOf(sql: Sql, number: number): Script<NewJob["data"]> {
@@ -187,7 +201,8 @@ function changeOf(ending: Ending, held: Held): RowChange {
   }
   const failure = ending.kind === "failed" && failureOf(ending, held);
   if (held.reserved !== REPLACED && !("cancels" in ending)) return { ...failure, ...reopening(ending, held) };
-  return { ...failure, ...closing(held, "cancelled", now + ending.keepMs), finished_at: now };
+  const deduplicates_until = held.deduplicates_until === undefined ? null : 0;
+  return { ...failure, ...closing(held, "cancelled", now + ending.keepMs), finished_at: now, deduplicates_until };
 }
 
 /** For a job that is done, was cancelled, or has a replacement instead of a retry. */
@@ -265,15 +280,15 @@ export const ID_FREED: Assignments = {
   deduplicates_until: q`case when state = 'done' then deduplicates_until else 0 * deduplicates_until end`,
 };
 
-export function cancelStatement(sql: Sql, { queue, id, keepMs, freesId }: JobChange & { kind: "cancel" }): Fragment {
-  return q`${updateId(sql, queue, id, cancellation(sql, keepMs, freesId))} and ${IS_CANCELLABLE}`;
+export function cancelStatement(sql: Sql, { queue, id, keepMs }: JobChange & { kind: "cancel" }): Fragment {
+  return q`${updateId(sql, queue, id, cancellation(sql, keepMs))} and ${IS_CANCELLABLE}`;
 }
 
 /** A running job keeps its lease, and with it its stage and its turn. */
-export function cancellation(sql: Sql, keepMs: number, freesId = false): Assignments {
+export function cancellation(sql: Sql, keepMs: number): Assignments {
   const keptUntil = q`${sql.now} + ${sql.value(keepMs)}`;
   return {
-    ...(freesId && ID_FREED),
+    ...ID_FREED,
     ...(keepMs === 0 && ERASED),
     stage: q`case when lease is not null then stage when turn is not null then ${STAGE.pending} else ${STAGE.cancelled} end`,
     sort_at: q`case when lease is not null then sort_at when turn is not null then 0 else ${keptUntil} end`,

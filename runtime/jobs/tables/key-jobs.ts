@@ -36,6 +36,25 @@ export function* heldByKeys(sql: Sql, jobs: readonly NewJob[], mayExist: () => b
   return new Set(named.filter(({ isDuplicate }) => isDuplicate));
 }
 
+/** Returns the statements that free the ids of cancelled jobs which have been moved from keys, and have left their `sentKey` behind. */
+export function* freeingIds(sql: Sql, jobs: readonly Pick<NewJob, "queue" | "id">[]): Script<Fragment[]> {
+  if (jobs.length === 0) return [];
+  const rows = yield [
+    q`select ${columns(sql.hex("encoded"))} ${amongKeys(
+      sql,
+      jobs.map(({ queue, id }) => sentKey(queue, id)),
+    )}`,
+  ];
+  return rows.length > 0
+    ? [
+        q`delete ${amongKeys(
+          sql,
+          rows.map(([hex]) => keyIn(hex)),
+        )}`,
+      ]
+    : [];
+}
+
 /** The keys whose existence makes a job a duplicate. */
 function keysHolding({ queue, id }: NewJob): string[] {
   return [sentKey(queue, id), dataKey(queue, id)];

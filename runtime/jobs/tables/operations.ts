@@ -14,6 +14,7 @@ import {
 } from "../../participants/database/jobs/sql.js";
 import { type BulkChange, isUnchanged, type JobSummary } from "../selection/summary.js";
 import { cancellation, ERASED, ID_FREED } from "./endings.js";
+import { freeingIds } from "./key-jobs.js";
 import { isKept, summaryColumns, summaryIn } from "./reading/summaries.js";
 
 const FORGOTTEN: Assignments = {
@@ -43,7 +44,8 @@ export function* changingMany(sql: Sql, { action, jobs, keepMs }: BulkChange): S
   const isFinished = jobs.every(({ state }) => state === "done" || state === "cancelled");
   if (action === "retry") yield [retryStatement(sql, numbers)];
   else if (action === "run") yield [update(sql, numbers, dueNow(sql))];
-  else yield [update(sql, numbers, isFinished ? FORGOTTEN : cancellation(sql, keepMs, action === "remove"))];
+  else if (isFinished) yield [update(sql, numbers, FORGOTTEN)];
+  else yield [update(sql, numbers, cancellation(sql, keepMs)), ...(yield* freeingIds(sql, changed))];
   return changed.map(({ id }) => id);
 }
 

@@ -126,6 +126,19 @@ export const CLAIM_RULES: Rules = {
     t.strictSame(dataOf(await s.claim()), ["freed"]);
   },
 
+  "a cancellation frees the id, by a call, in a transaction or by the handler": async (t, s) => {
+    const id = "booking-7";
+    await s.send("first", { id });
+    await s.store.cancel(s.queue, id, HOUR_MS);
+    await s.send("second", { id });
+    await s.write([{ kind: "cancel", queue: s.queue, id, keepMs: HOUR_MS }, s.sending("third", { id })]);
+    const job = await s.claimOne();
+    await s.store.finish([{ kind: "failed", job, error: "no", retryMs: 0, cancels: true, keepMs: HOUR_MS }]);
+    await s.send("fourth", { id });
+    await s.send("duplicate", { id });
+    t.strictSame(dataOf([job, ...(await s.claim())]), ["third", "fourth"]);
+  },
+
   "a group runs one job at a time, in order, whatever the priorities": async (t, s) => {
     for (const number of numbers(3)) await s.send(`a${number}`, { group: "a", priority: number });
     await s.send("b0", { group: "b" });

@@ -23,7 +23,7 @@ export class QueueModel {
 
   send({ id, data, priority, group, delayMs, replace }: NewJob): void {
     const known = this.newest(id);
-    if (known && !replace) return;
+    if (known && known.state !== "cancelled" && !replace) return;
     const fresh = { data, priority, state: "waiting", attempt: 0, isDelayed: Boolean(delayMs) } as const;
     if (known?.state === "waiting" || known?.state === "failed") Object.assign(known, fresh);
     else this.jobs.push({ ...fresh, id, group, isLeased: false });

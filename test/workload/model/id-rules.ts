@@ -45,7 +45,7 @@ function* familiesOf(model: Model): Iterable<{ job: Saga; others: Saga[] }> {
 function mayHold(model: Model, job: Saga, { from, to }: TimedCommand): boolean {
   if (job.send.from > to || (!job.hasTrace && job.endings.length === 0)) return false;
   const endings = job.certainEndings.filter((ending) => ending.to < from);
-  if (job.send.deduplicateMs !== 0) return job.hasSucceeded !== false || !endings.some(({ kind }) => kind === "remove");
+  if (job.send.deduplicateMs !== 0) return job.hasSucceeded !== false || endings.every(({ replace }) => replace);
   if (endings.length > 0 || job.seen.some(({ state, at }) => (state === "done" || state === "cancelled") && at < from))
     return false;
   // The end of a job commits some time after its `finishedAt`.
@@ -58,9 +58,10 @@ function holds(job: Saga, { from, to }: TimedCommand): boolean {
   if (job.send.to >= from || !job.hasTrace) return false;
   const endings = job.endings.filter((ending) => ending.from <= to);
   if (job.send.deduplicateMs === 0) return endings.length === 0 && mayEndAt(job) > to;
-  const isRemoved = endings.some(({ kind }) => kind.startsWith("remove"));
-  // The replacement of a done job takes over its id, and frees the id if it is removed.
-  return !isRemoved || (job.hasSucceeded === true && !endings.some(({ replace }) => replace));
+  const isCancelled = job.runs.some(({ end }) => end?.ending === "cancel" && end.at <= to);
+  // The replacement of a job takes over its id, and frees the id if it is cancelled or removed.
+  if (endings.some(({ replace }) => replace)) return false;
+  return job.hasSucceeded === true || (endings.length === 0 && !isCancelled);
 }
 
 /** The earliest time at which the handler can have made the job done or cancelled. */

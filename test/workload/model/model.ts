@@ -75,9 +75,18 @@ export class Model {
     );
   }
 
-  /** Whether no send with the job's id can have replaced a job. */
+  /** Whether no send with the job's id can have replaced a job, or have followed a cancelled job. */
   isAlone(job: Job): boolean {
-    return !this.families.get(keyOf(job))?.some(({ replace, outcome }) => replace && outcome !== "aborted");
+    const family = this.families.get(keyOf(job)) ?? [];
+    return !family.some((one) => one.outcome !== "aborted" && (one.replace || this.mayFindIdFreed(one)));
+  }
+
+  /** Whether the cancellation of another job may have freed the id before this send. */
+  mayFindIdFreed(job: Job): boolean {
+    const others = this.families.get(keyOf(job))?.filter((one) => one !== job && one.outcome !== "aborted") ?? [];
+    return others.some(
+      (other) => !precedes(job, other) && this.changes("cancel", other).some(({ from }) => from <= job.call.to),
+    );
   }
 
   /** Whether a fault, the recovery from a fault, or a slow machine may have held up a worker during the span. */

@@ -1,6 +1,6 @@
 /** Which jobs exist: each committed send has its job, unless an id deduplicates or replaces it, and no other job exists. */
 
-import { groupBy, type Job, keyOf, NEVER, precedes, sendsOf } from "./model.js";
+import { groupBy, type Job, keyOf, type Model, NEVER, precedes, sendsOf } from "./model.js";
 import type { Finding, Rules } from "./rule.js";
 
 export const SEND_RULES: Rules = {
@@ -24,12 +24,12 @@ export const SEND_RULES: Rules = {
     const current = new Map(model.all("stored").flatMap(({ current }) => current.map((job) => [keyOf(job), job])));
     for (const [key, family] of model.families) {
       const stored = family[0]?.id === undefined ? family[0]?.stored : current.get(key);
-      yield* missing(family, stored?.token, NEVER, "at the end");
+      yield* missing(model, family, stored?.token, NEVER, "at the end");
     }
     for (const { requests, outcome, answer, from, name } of model.calls.values()) {
       const [request] = requests;
       if (request?.kind !== "get" || outcome !== "committed") continue;
-      yield* missing(model.families.get(keyOf(request)) ?? [], answer, from, `in call ${name}`);
+      yield* missing(model, model.families.get(keyOf(request)) ?? [], answer, from, `in call ${name}`);
     }
   },
 
@@ -75,9 +75,11 @@ export const SEND_RULES: Rules = {
     }
   },
 
-  *deduplication({ families }) {
-    for (const [key, family] of families) {
-      const added = family.filter(({ replace, runs, stored }) => !replace && (stored || runs.length > 0));
+  *deduplication(model) {
+    for (const [key, family] of model.families) {
+      const added = family.filter(
+        (job) => !job.replace && (job.stored || job.runs.length > 0) && !model.mayFindIdFreed(job),
+      );
       const isRepeated = (job: Job): boolean =>
         family.some((other) => other.outcome === "committed" && precedes(other, job));
       if (added.length > 1 || added.some(isRepeated)) yield [`a repeated send of ${key} has added a job`, ...added];
@@ -86,10 +88,12 @@ export const SEND_RULES: Rules = {
 };
 
 /** A read that begins at `from` must find a job if a send was acknowledged before, and must not find a job that was replaced before. */
-function* missing(family: readonly Job[], token: unknown, from: number, when: string): Iterable<Finding> {
+function* missing(model: Model, family: readonly Job[], token: unknown, from: number, when: string): Iterable<Finding> {
   const seen = family.find((job) => job.token === token);
   const earlier = family.filter(({ outcome, call }) => outcome === "committed" && (from === NEVER || call.to < from));
-  // A send without `replace` adds a job only if it is the first, so it cannot outlive any replacement.
-  const lost = earlier.findLast((job) => !seen || (job.replace && (!seen.replace || precedes(seen, job))));
+  // A send without `replace` adds a job only if its id is free, so it outlives a replacement only after a cancellation.
+  const lost = earlier.findLast(
+    (job) => !seen || (job.replace && ((!seen.replace && !model.mayFindIdFreed(seen)) || precedes(seen, job))),
+  );
   if (lost) yield [`job ${lost.token} was committed, but ${keyOf(lost)} has ${seen?.token ?? "no job"} ${when}`, lost];
 }

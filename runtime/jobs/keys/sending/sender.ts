@@ -165,7 +165,7 @@ async function apply(t: Writer, transitions: Transitions, change: JobChange): Pr
     case "send":
       return transitions.send(change.job);
     case "cancel":
-      return (await transitions.cancel(change.queue, change.id, change.keepMs, change.freesId)) && change.onChange?.();
+      return (await transitions.cancel(change.queue, change.id, change.keepMs)) && change.onChange?.();
     case "unreplaced":
       return undefined;
     case "withdraw":
