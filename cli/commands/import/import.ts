@@ -38,7 +38,8 @@ export function addImport(program: Command): void {
       'Each line is an object such as {"key":"a","value":1}, or any other line that `ayes export` writes. A JSON ' +
         "array of such objects and the output of `ayes scan --json` also work. Lines are committed in order, up to " +
         "1,000 per transaction. The import stops at the first error and reports its line. " +
-        "It is safe to import the same input again.\n\n" +
+        "It is safe to import the same input again. Jobs that collide with those of the target are refused before " +
+        "the first write.\n\n" +
         "With --key, the input is a CSV table or JSON records. Each row becomes one value: an object with one " +
         "field per column. CSV fields are imported as text unless --types says otherwise.",
     )
@@ -71,15 +72,15 @@ async function importLines(words: readonly string[], flags: ImportFlags): Promis
   if (!isStoreUrl(url)) return withCluster(url, (cluster) => imported(cluster, file, flags));
   return withStore(url, async (store, { capabilities }) => {
     // Makes the tables, also for an empty input.
-    await capabilities.export.scope();
-    const code = await imported(store, file, flags);
+    const scope = await capabilities.export.scope();
+    const code = await imported(store, file, flags, scope);
     // An export has its jobs as keys, and a database keeps them in a table.
     await store.jobs.store.migrate?.();
     return code;
   });
 }
 
-async function imported(cluster: Target, file: string, flags: ImportFlags): Promise<number> {
+async function imported(cluster: Target, file: string, flags: ImportFlags, scope?: string): Promise<number> {
   const { skip = 0, key, types, json, quiet } = flags;
   const [{ Importer }, { objectsIn }] = await Promise.all([import("./importer.js"), import("./objects.js")]);
   const stream = file === "-" ? undefined : createReadStream(file);
@@ -88,7 +89,8 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
     key === undefined
       ? (await import("./garbled-text.js")).unlessGarbled(objectsIn(source))
       : (await import("./records.js")).recordsIn(source, { key, types });
-  const importer = new Importer(cluster, skip);
+  const copy = key === undefined && stream && statSync(file).isFile() ? objectsIn(createReadStream(file)) : undefined;
+  const importer = new Importer(cluster, skip, scope);
   const look = () => ({ done: stream?.bytesRead ?? 0, of: sizeOf(file), keys: counted(importer.imported.keys, "key") });
   const hide = quiet ? () => undefined : showBar(isPipe(file) ? "{keys}" : "{bar} {percentage} %  {keys}", look);
   const forget = onStopSignal((code) => {
@@ -98,7 +100,7 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
     const die = () => (process.platform === "win32" || process.kill(process.pid, code - 128)) && process.exit(code);
     process.stderr.write(`the import was interrupted. ${importer.progress(true)}\n`, die);
   });
-  const found = await importer.run(objects).finally(hide).finally(forget);
+  const found = await importer.run(objects, copy).finally(hide).finally(forget);
   const { keys, files, constraints, expired } = found;
   const late = expired > 0 ? `, and skipped ${counted(expired, "expired key")}` : "";
   const said = `imported ${counted(keys, "key")}, ${counted(files, "file")} and ${counted(constraints, "constraint")}`;

@@ -1,6 +1,6 @@
 /**
  * Brings lines into a cluster, in transactions of bounded size, one after the other: so all up to some line is there, and nothing
- * behind it. To import the same again changes nothing.
+ * behind it. `JobMerge` decides which lines of jobs are written.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -17,13 +17,16 @@ import { importRuleFor, pausedText } from "../../../runtime/uploads/copies.js";
 import { hasField } from "../../../runtime/validation/file-operations.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
+import { jobLineOf } from "./job-lines.js";
+import { JobMerge } from "./job-merge.js";
 import { type Asked, askedBy, type LargeFile } from "./line.js";
 import type { FoundObject } from "./objects.js";
 
 export type Imported = { lines: number; keys: number; files: number; constraints: number; expired: number };
 
 /** Where lines go: a cluster, or etcd or a database, which have no constraints. */
-export type Target = Pick<ReturningCluster, "transact" | "files"> & Partial<Pick<ReturningCluster, "constrain">>;
+export type Target = Pick<ReturningCluster, "transact" | "files" | "queue"> &
+  Partial<Pick<ReturningCluster, "constrain">>;
 
 /** What one transaction takes. Of a cluster's, the characters are about what is held in memory twice. */
 const OF_CLUSTER = { operations: LIMITS.lightOperations, characters: 4 * 1024 * 1024 };
@@ -31,6 +34,8 @@ const OF_ETCD = { operations: 100, characters: 1024 * 1024 };
 const NO_CONSTRAINTS =
   "constraints cannot be imported into etcd or a database, so your application must check their rules. " +
   `To go on without them, pipe the input through: grep -v '^{"constraint":'`;
+const CHANGED =
+  "another import is running, or the application has sent a job with one of these ids or groups. Stop it first";
 /** Transient failures are retried for this long. */
 const PATIENCE_MS = 60_000;
 
@@ -43,12 +48,14 @@ export class Importer {
   /** The queues of uploads that this import has paused, each with its warning. */
   readonly paused: Map<string, string> = new Map();
   readonly #cluster: Target;
+  readonly #merge: JobMerge;
   readonly #most: typeof OF_CLUSTER;
   readonly #skipped: number;
   readonly #subjects = new Set<string>();
   #batch: Operation[] = [];
   #characters = 0;
   #weight = 0;
+  #reserved = 0;
   /** Up to this line all is in the cluster. */
   #done: number;
   #number = 0;
@@ -56,16 +63,18 @@ export class Importer {
   /** Whether the last transaction may have committed without an answer. */
   #isUnknown = false;
 
-  /** Lines up to `skipped` are there already. */
-  constructor(cluster: Target, skipped: number) {
+  /** Lines up to `skipped` are there already. `scope` is the id of a target that is no cluster. */
+  constructor(cluster: Target, skipped: number, scope?: string) {
+    this.#merge = new JobMerge(cluster, scope, skipped);
     this.#cluster = cluster;
     this.#most = cluster.constrain ? OF_CLUSTER : OF_ETCD;
     this.#skipped = skipped;
     this.#done = skipped;
   }
 
-  async run(source: AsyncIterable<FoundObject>): Promise<Imported> {
-    const objects = source[Symbol.asyncIterator]();
+  /** `copy` reads the same input, which then needs no temporary file. */
+  async run(source: AsyncIterable<FoundObject>, copy?: AsyncIterable<FoundObject>): Promise<Imported> {
+    const objects = this.#merge.checked(source, copy);
     try {
       for (let next = await objects.next(); !next.done; next = await objects.next()) {
         const found = next.value;
@@ -76,13 +85,15 @@ export class Importer {
         this.#done = Math.min(this.#done, found.number - 1);
         await this.#take(found, objects);
       }
-      await this.#flush();
+      await this.#flush(this.#number, true);
       if (!this.#isWhole) throw new Problem("the export is truncated: its final line is missing");
     } catch (error) {
       if (error instanceof Problem) throw new Problem(sentences(error.message, this.progress()));
       if (!(error instanceof AyesError)) throw error;
       const { code, detail = error.message, ...about } = error.why;
       throw new AyesError(code, sentences(detail, this.progress()), about);
+    } finally {
+      await objects.return(undefined);
     }
     return { ...this.imported, lines: this.#number };
   }
@@ -125,7 +136,8 @@ export class Importer {
 
   async #add({ operation, expired }: Extract<Asked, { kind: "operation" }>, characters: number): Promise<void> {
     const rule = importRuleFor(operation);
-    if (rule === "skip") return;
+    const line = expired ? undefined : jobLineOf(operation);
+    if (rule === "skip" || (line && !this.#merge.admits(line))) return;
     if (rule && !this.paused.has(rule.pauses)) {
       const pause: Operation = { op: "put", key: pauseKey(rule.pauses), value: Date.now() };
       await this.#commit((how) => this.#cluster.transact([pause], how));
@@ -134,11 +146,14 @@ export class Importer {
     const subject = "path" in operation ? `file ${operation.path}` : JSON.stringify(operation.key);
     const { operations: most, characters: size } = this.#most;
     const weight = this.#weightOf(operation);
-    const isFull = this.#weight + weight > most || this.#characters + characters > size;
+    // A commit with jobs also records its progress.
+    this.#reserved ||= Number(line !== undefined);
+    const isFull = this.#weight + weight + this.#reserved > most || this.#characters + characters > size;
     // Each may stand in a transaction once, and a copy is made of what is committed.
     if (isFull || this.#subjects.has(subject) || hasField(operation, "source")) await this.#flush(this.#number - 1);
     if (expired) this.imported.expired += 1;
     else {
+      if (line) this.#merge.add(line);
       this.#batch.push(operation);
       this.#subjects.add(subject);
       this.#weight += weight;
@@ -151,10 +166,12 @@ export class Importer {
     return this.#most === OF_ETCD && "path" in operation ? 4 + operation.path.split("/").length : 1;
   }
 
-  async #flush(upTo = this.#number): Promise<void> {
+  async #flush(upTo = this.#number, isLast = false): Promise<void> {
     const operations = this.#batch;
-    if (operations.length > 0) {
-      await this.#commit((how) => this.#cluster.transact(operations, how));
+    const jobs = this.#merge.takeCommit(isLast);
+    if (operations.length > 0 || jobs) {
+      const [all, checks] = jobs ? [[...operations, jobs.record], { checks: jobs.checks }] : [operations, {}];
+      await this.#commit((how) => this.#cluster.transact(all, { ...how, ...checks }));
       const files = operations.filter((operation) => "path" in operation).length;
       this.imported.files += files;
       this.imported.keys += operations.length - files;
@@ -208,6 +225,7 @@ export class Importer {
       this.#isUnknown = result.outcome === "unknown";
       if (result.outcome === "committed") return;
       const { why, outcome } = result;
+      if (why.code === "check-failed") throw new Problem(`lines ${this.#done + 1} to ${this.#number}: ${CHANGED}`);
       if (performance.now() > end || (outcome === "aborted" && !isTransient(why, "minutes"))) {
         throw new Problem(`lines ${this.#done + 1} to ${this.#number}: ${explain(why)}`);
       }
