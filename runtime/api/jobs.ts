@@ -138,10 +138,7 @@ export type WorkOptions<T = unknown> = {
    * 1 hour, with 10% jitter. The default also applies when the function throws or returns a value that is out of range.
    */
   backoffMs?: number | ((attempt: number, error: unknown, job: JobAttempt<T>) => number) | undefined;
-  /**
-   * Makes the failure of a step final once the handler has received it and has gone on to another step. A saga keeps the
-   * mode in which it has begun. Default: false.
-   */
+  /** Has no effect, because every new saga is strict. `false` is refused. */
   strict?: boolean | undefined;
   /** Another queue, or its name. The commit that dead-letters a job also sends a `FailureNotice` to that queue. Default: none. */
   onFailure?: string | { readonly name: string; readonly drain: unknown } | undefined;

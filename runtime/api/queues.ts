@@ -130,7 +130,7 @@ export interface Queue<
   cancel(id: string): Promise<boolean>;
   /** Runs a failed (dead-lettered) job again, from its first attempt. Resolves with false if there is none, or if its compensation has begun. */
   retry(id: string): Promise<boolean>;
-  /** A saga that a final failure has ended is refused with `invalid`, unless `reopen` names a failed step. */
+  /** A saga whose retry can change nothing is refused with `invalid`. The error says what `reopen` must name. */
   retry(id: string, options: RetryOptions | undefined): Promise<boolean>;
   /** Deletes a job in any state with its data, and resolves with whether there was one. An unfinished job is cancelled first. */
   remove(id: string): Promise<boolean>;

@@ -46,9 +46,9 @@ export type StepOptions = Omit<StoreFunctionOptions, "id"> & {
 
 /** Options of `job.call()`. */
 export type CallOptions = {
-  /** The compensation. It is stored before the call starts, so it also runs if the call has failed. Default: none. */
+  /** The compensation. It also runs if the call has stored no value, even if the saga succeeds. Default: none. */
   undo?: Undo | undefined;
-  /** Sends `undo` at the final failure of the call, even if the handler catches it. Without `retry`, the first failure is final. Default: false. */
+  /** Sends `undo` at the final failure of the call, and not only when the saga ends. Without `retry`, the first failure is final. Default: false. */
   undoIfFailed?: boolean | undefined;
   /** The timeout for one attempt of the call, in milliseconds: 1 to 86,400,000. Default: 30,000. */
   deadlineMs?: number | undefined;

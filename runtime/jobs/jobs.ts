@@ -59,7 +59,7 @@ export class Jobs implements JobSink {
     this.reports = reports;
     this.log = log;
     this.stats = new StatsReader(() => store.reader.stats(), keys);
-    this.results = new Results(store, reports);
+    this.results = new Results(store);
     this.workers = new Workers({
       keys,
       store,

@@ -37,6 +37,16 @@ export function resultIn(stored: Encoded | undefined): Pick<JobInfo, "result" | 
   return typeof resultError === "string" ? { resultError } : { result };
 }
 
+export function isUnstorable(stored: Encoded | true | undefined): stored is string {
+  return typeof stored === "string" && stored.startsWith(`{"${UNSTORABLE}":"`);
+}
+
+/** The error for a caller or a parent that reads a result which could not be stored. */
+export function errorOfResult(job: Pick<JobRecord, "queue" | "id">, stored: string): AyesError {
+  const detail = `${nameOf(job)} is done, but its result could not be stored: ${resultIn(stored).resultError}`;
+  return new AyesError("invalid", detail, { next: "do not repeat the job. Let its handler return JSON, or nothing" });
+}
+
 /** The error for a caller or a parent that awaits a job which has failed or was cancelled. */
 export function errorOfJob(job: Pick<JobRecord, "queue" | "id" | "state" | "attempt">, lastError = ""): AyesError {
   const [reason = ""] = lastError.split("\n", 1);

@@ -31,7 +31,6 @@ export type Policy = RetryPolicy & {
   globalConcurrency?: number | undefined;
   rateLimit?: RateLimit | undefined;
   onFailure?: string | undefined;
-  strict?: boolean;
 };
 
 export const DEFAULT_POLICY: Policy = {

@@ -42,11 +42,6 @@ export class JobReports {
     this.#report("job-step-failed", says, { queue: job.queue, id: job.id, attempt }, outcome);
   }
 
-  droppedUndo(job: ClaimedJob, name: string): void {
-    const says = `${nameOf(job)} has succeeded, although its call "${name}" has timed out and may have taken effect. The undo of that call does not run. To run it in such a case, give the call the option undoIfFailed`;
-    this.#report("job-undo-dropped", says, job);
-  }
-
   droppedDeletion({ queue, id, data }: JobRecord): void {
     const says = `${nameOf({ queue, id })} was removed, so Ayes will not delete this file. Delete it by hand: ${data}`;
     this.#report("job-deletion-dropped", says, { queue, id });
@@ -57,16 +52,8 @@ export class JobReports {
     this.#report("job-retry-dropped", says, job);
   }
 
-  /** It reports nothing for an empty list. */
-  keptFailures(job: Reported, steps: readonly { name: string }[], what: "reopens no step" | "has failed again"): void {
-    if (steps.length === 0) return;
-    const others = steps.length > 1 ? ` and ${steps.length - 1} more` : "";
-    const says = `the retry of ${nameOf(job)} ${what}. It keeps the failure of step "${steps[0]?.name}"${others}, because the handler has gone on to other steps, which may have done the same work. If it is safe to run that step again, name it in the option reopen of the retry`;
-    this.#report("job-failure-kept", says, job);
-  }
-
   repeatedStep(job: Reported, name: string, later: string): void {
-    const says = `the failed step "${name}" of ${nameOf(job)} runs again, although step "${later}" has begun after its failure. If "${later}" was a fallback or a refund, check the job's effects. With the worker option strict: true, only a retry with reopen repeats such a step`;
+    const says = `the failed step "${name}" of ${nameOf(job)} runs again, although step "${later}" has begun after its failure. If "${later}" was a fallback or a refund, check the job's effects`;
     this.#report("job-step-repeated", says, job);
   }
 
@@ -118,11 +105,6 @@ export class JobReports {
   droppedResult(job: ClaimedJob, reason: string): void {
     const says = `${nameOf(job)} is done without a result, because the value of its handler cannot be stored: ${reason}`;
     this.#log?.({ level: "debug", event: "job-result-dropped", says, queue: job.queue, job: job.id });
-  }
-
-  missingResult(job: Reported, reason: string): void {
-    const says = `the result of ${nameOf(job)} reads as undefined, because the value of its handler could not be stored: ${reason}`;
-    this.#report("job-result-dropped", says, job);
   }
 
   unawaitedFailure(job: ClaimedJob, error: string): void {

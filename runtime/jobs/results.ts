@@ -9,8 +9,8 @@ import { Bell } from "../async/wake-up.js";
 import { isRefusal } from "../diagnostics/outages.js";
 import type { JobRecord, JobStore } from "./job-store.js";
 import { chunksOf } from "./key-requests.js";
-import { errorOfJob, resultIn } from "./outcomes.js";
-import { type JobReports, nameOf } from "./reports.js";
+import { errorOfJob, errorOfResult, isUnstorable, resultIn } from "./outcomes.js";
+import { nameOf } from "./reports.js";
 
 const POLL_BACKOFF: Backoff = { firstMs: 5, maxMs: 250 };
 const IDS_PER_POLL = 100;
@@ -21,11 +21,9 @@ type Watched = { waiters: Set<Waiter>; bell: Bell; polls: number; failure?: Ayes
 
 export class Results {
   readonly #store: JobStore;
-  readonly #reports: JobReports;
   readonly #queues = new Map<string, Watched>();
 
-  constructor(store: JobStore, reports: JobReports) {
-    this.#reports = reports;
+  constructor(store: JobStore) {
     this.#store = store;
   }
 
@@ -46,7 +44,7 @@ export class Results {
       if (watched.waiters.size === 0) watched.bell.ring();
     });
     const name = nameOf({ queue, id });
-    if (job !== TIMED_OUT) return resultOf(name, job, this.#reports);
+    if (job !== TIMED_OUT) return resultOf(name, job);
     const next = "the job is not cancelled. Wait again, or check that a worker runs for this queue";
     throw watched.failure ?? new AyesError("timeout", `${name} did not finish within ${deadlineMs} ms`, { next });
   }
@@ -89,13 +87,12 @@ export class Results {
   }
 }
 
-function resultOf(name: string, job: JobRecord | undefined, reports: JobReports): Value | undefined {
+function resultOf(name: string, job: JobRecord | undefined): Value | undefined {
   if (!job) {
     const next = "check the id, and that the transaction which sent the job has committed";
     throw new AyesError("not-found", `there is no ${name}, or it has finished and its keepMs has passed`, { next });
   }
   if (job.state !== "done") throw errorOfJob(job, job.errors.at(-1)?.error);
-  const { result, resultError } = resultIn(job.result);
-  if (resultError !== undefined) reports.missingResult(job, resultError);
-  return result;
+  if (isUnstorable(job.result)) throw errorOfResult(job, job.result);
+  return resultIn(job.result).result;
 }

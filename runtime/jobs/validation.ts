@@ -244,10 +244,13 @@ export function checkPolicy(options: unknown): Policy {
     );
   }
   requireFields(current, WORK_FIELDS, "the options");
-  const { globalConcurrency, rateLimit, backoffMs = DEFAULT_POLICY.backoffMs, strict = false } = current;
-  if (typeof strict !== "boolean") throw mustBe("strict", "true or false", strict);
+  const { globalConcurrency, rateLimit, backoffMs = DEFAULT_POLICY.backoffMs, strict = true } = current;
+  if (strict !== true) {
+    const next = "remove the option. To repeat a failed step before its fallback, give that step the option retry";
+    throw new AyesError("invalid", "strict must be true, because every new saga is strict. No job was run", { next });
+  }
   const integer = (
-    name: Exclude<keyof Policy, "rateLimit" | "backoffMs" | "hasOwnBackoff" | "onFailure" | "strict">,
+    name: Exclude<keyof Policy, "rateLimit" | "backoffMs" | "hasOwnBackoff" | "onFailure">,
     least: number,
     most: number,
   ): number => {
@@ -264,7 +267,6 @@ export function checkPolicy(options: unknown): Policy {
     keepFailedMs: current.keepFailedMs === undefined ? undefined : integer("keepFailedMs", 0, LIMITS.ttlMs),
     maxAttempts: integer("maxAttempts", 1, MILLION),
     backoffMs: checkBackoff(backoffMs, "backoffMs"),
-    strict,
     hasOwnBackoff: typeof current.backoffMs === "function",
   };
 }
@@ -277,7 +279,8 @@ function checkRateLimit(rateLimit: unknown): RateLimit {
   };
 }
 
-export function checkReopen(reopen: unknown = []): string[] {
+export function checkReopen(reopen: unknown): string[] | undefined {
+  if (reopen === undefined) return undefined;
   if (Array.isArray(reopen) && [...reopen].every((name) => typeof name === "string")) return [...reopen];
   throw mustBe("reopen", "an array with the names of steps", reopen);
 }

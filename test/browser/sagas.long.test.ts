@@ -5,9 +5,10 @@ import { hostname } from "node:os";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ReturningStore } from "../../runtime/client.js";
+import type { Job, ReturningStore } from "../../runtime/client.js";
 import { Shell } from "../cli/shell.js";
 import { join } from "../fixture.js";
+import { byOldRules } from "../runtime/jobs/sagas/old-rules.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { contains, type Test, t } from "../tap.js";
@@ -137,9 +138,13 @@ async function childsErrorIsShownOnce(t: Test, visit: Visit, app: ReturningStore
 async function followedFailureIsShown(t: Test, visit: Visit, app: ReturningStore, strict: boolean): Promise<void> {
   const orders = app.queue(`orders-${strict}`);
   const id = "order-8";
+  const begin: typeof byOldRules = strict ? (handler) => handler : byOldRules;
   await orders.send(null, { id });
   const drain = (ship: () => unknown) =>
-    orders.drain((job) => job.call("ship", ship).finally(() => job.call("tell", () => 1)), { strict, maxAttempts: 1 });
+    orders.drain(
+      begin((job: Job) => job.call("ship", ship).finally(() => job.call("tell", () => 1))),
+      { maxAttempts: 1 },
+    );
   await drain(() => Promise.reject(new Error("down")));
   await visit.open(`jobs/${orders.name}?job=${id}`);
   await visit.page.getByRole("button", { name: `Retry ${id}` }).click();

@@ -78,7 +78,7 @@ const retry: Subcommand = {
   options: (command) =>
     bulkOptions(command).option(
       "--reopen <step>",
-      "run this step again although its failure is final; can be repeated",
+      'run this step again although its failure is final; can be repeated; "" names no step',
       (step: string, earlier: string[] = []) => [...earlier, step],
     ),
   examples: [
@@ -90,10 +90,10 @@ const retry: Subcommand = {
   async run(store, [queue = "", id], flags) {
     if (flags.reopen && id === undefined) throw new Problem("--reopen requires the ID of a job. Nothing was changed");
     if (isBulk("retry", id, flags)) return changeAll(store, queue, "retry", flags);
-    const jobs = await inspection();
+    const [jobs, reopen] = [await inspection(), flags.reopen?.filter((name) => name !== "")];
     if (process.stdin.isTTY && process.stderr.isTTY && !flags.yes)
-      await confirmRepeats((await jobs.previewRetry(store, queue, id, flags.reopen)).failures);
-    const count = await jobs.retry(store, queue, id, flags.reopen);
+      await confirmRepeats((await jobs.previewRetry(store, queue, id, reopen)).failures);
+    const count = await jobs.retry(store, queue, id, reopen);
     return { kind: "done", text: `${counted(count, "job")} will be retried`, facts: { retried: count } };
   },
 };

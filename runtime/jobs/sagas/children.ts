@@ -9,7 +9,7 @@ import { truncate } from "../../support/thrown-values.js";
 import { pendingTxn } from "../commits/pending-commits.js";
 import type { ClaimedJob, JobChange, JobRecord, JobStore, JobTransaction, KeyAccess, Located } from "../job-store.js";
 import { BATCH_SIZE, chunksOf, commit, inBatches, readAll } from "../key-requests.js";
-import { errorOfJob } from "../outcomes.js";
+import { errorOfJob, isUnstorable } from "../outcomes.js";
 import { nameOf } from "../reports.js";
 import {
   type ChildState,
@@ -130,7 +130,10 @@ export async function locateChildren(
 export function withEnd(t: Pick<JobTransaction, "put">, run: string, row: StepRow, end: ChildEnd): StepRow {
   const thrown = "error" in end ? storedError(end.error) : undefined;
   const result = "error" in end ? undefined : end.result;
-  const value = result === undefined ? undefined : writePart(t, partKey({ run, order: row.order }, "value"), result);
+  const value =
+    result === undefined || isUnstorable(result)
+      ? result
+      : writePart(t, partKey({ run, order: row.order }, "value"), result);
   const how = "error" in end ? (end.error.code === "job-cancelled" ? "cancelled" : "failed") : "done";
   const endedAt = Math.max(Date.now(), (row.child?.endedAt ?? 0) + 1);
   return { ...row, child: row.child && { ...row.child, endedAt, end: how }, value, thrown, error: thrown?.message };

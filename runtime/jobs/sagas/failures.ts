@@ -28,17 +28,25 @@ export type SeenFailures = {
 };
 
 /** Lists the unhandled failures and the unfinished children. What `earlier` has listed and no attempt has reopened stays listed. */
-export function repairOf(steps: readonly StepRow[], { repair: earlier, strict }: Rules, seen?: SeenFailures): Repair {
+export function repairOf(
+  steps: readonly StepRow[],
+  { repair: earlier, strict }: Rules,
+  seen?: SeenFailures,
+  error?: string,
+): Repair {
   const isListed = (row: StepRow): boolean => {
     if (row.child && row.state === "waiting") return !hasSucceeded(row);
-    if (row.state !== "failed" || !row.thrown) return false;
+    if (row.state !== "failed" || !row.thrown || hasSucceeded(row)) return false;
     return awaitsRepair(row, earlier) || !isHandled(row, steps, strict, seen);
   };
   const thrown = steps.flatMap(({ name, order }) => (seen?.thrown.includes(name) ? order : []));
+  const isUnchanged = earlier?.orders.length === 0 && !steps.some((row) => row.repair === earlier.id);
   return {
     id: Math.max(Date.now(), (earlier?.id ?? 0) + 1),
     orders: steps.filter(isListed).map(({ order }) => order),
     thrown,
+    error,
+    isFutile: (isUnchanged && error !== undefined && error === earlier.error) || undefined,
   };
 }
 
@@ -50,7 +58,7 @@ export function missedFailures(steps: readonly StepRow[], repair: Repair, seen: 
 }
 
 /** The final failures that are older than this repair, and that it does not list. */
-export function keptFailures(steps: readonly StepRow[], { id, orders }: Repair): StepRow[] {
+function keptFailures(steps: readonly StepRow[], { id, orders }: Repair): StepRow[] {
   return steps.filter(
     (row) => row.state === "failed" && row.thrown && row.repair !== id && !orders.includes(row.order),
   );

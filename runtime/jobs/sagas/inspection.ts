@@ -10,6 +10,7 @@ import {
   type Head,
   headKey,
   idempotencyKey,
+  owesUndo,
   parentStepOf,
   partKey,
   readPart,
@@ -84,11 +85,13 @@ async function parentOf(keys: KeyAccess, { queue, id }: JobRecord): Promise<Saga
   return row?.child?.queue === queue ? { ...row.child.parent, step: row.name } : undefined;
 }
 
-async function undoOf(store: JobStore, head: Head, { order, undo }: StepRow, pivot: number): Promise<StepInfo["undo"]> {
+async function undoOf(store: JobStore, head: Head, row: StepRow, pivot: number): Promise<StepInfo["undo"]> {
+  const { order, undo } = row;
   if (!undo) return undefined;
   const { queue, state, run = head.run } = undo;
   const id = undoId({ run, order });
-  if (state === "held" && (head.state === "ended" || order < pivot)) return { queue, id, state: "dropped" };
+  if (state === "held" && !owesUndo(row) && (head.state === "ended" || order < pivot))
+    return { queue, id, state: "dropped" };
   if (state !== "sent" && !undo.run) return { queue, id, state };
   // The job can have finished since its step was read.
   return { queue, id, state: (await store.reader.get(queue, [id]))[0]?.state ?? "done" };

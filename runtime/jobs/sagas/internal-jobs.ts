@@ -46,7 +46,7 @@ export class InternalJobs {
   async #perform({ queue, id, data: encoded = "null", sentAt }: ClaimedJob): Promise<void> {
     const { keys, sagas, events, reports } = this.#parts;
     const [kind, data] = [internalKindOf(id), decodeValue(encoded)];
-    if (kind === "expire") return expireAll(keys, data as Expiry);
+    if (kind === "expire") return expireAll(keys, queue, data as Expiry);
     const cancel = (child: JobName): Promise<unknown> =>
       sagas.operations.cancel(child.queue, child.id, DEFAULT_POLICY.keepMs);
     if (kind === "cancel") return eachOf(orphansIn(data as Orphans), CONCURRENCY, cancel);

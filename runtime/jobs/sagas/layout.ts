@@ -31,8 +31,9 @@ export type Head = {
   lingerMs?: number | undefined;
   /** Is set when the job is dead-lettered or parked. */
   repair?: Repair | undefined;
-  /** The option of the worker that has begun the saga. See `old-sagas.ts` for a head without it. */
+  /** Earlier releases have begun sagas without these two rules. See `old-sagas.ts` for a head without `strict`. */
   strict?: boolean | undefined;
+  undoesFailedCalls?: true | undefined;
   /** A cancelled child with nothing to undo keeps its steps while its parent can run. It continues after them when it is `resent`. */
   parked?: "cancelled" | "resent" | undefined;
   /**
@@ -50,6 +51,10 @@ export type Repair = {
   orders: number[];
   /** The failures that have ended the handler. */
   thrown?: number[];
+  /** The digest of the error that has ended the job. */
+  error?: string | undefined;
+  /** The last retry has reopened no step, and the job has failed with the same error without running any. */
+  isFutile?: true | undefined;
 };
 
 /** Exists from the commit that ends a saga with unfinished children until those children have ended. See `teardown.ts`. */
@@ -94,7 +99,9 @@ export type UndoState = {
   traceparent?: string | undefined;
   /** It was dropped because the child's own compensations have done its work. */
   isCovered?: true | undefined;
-  /** `undoIfFailed` sends a compensation from a copy of the row in a `run` of its own, which outlasts a saga that succeeds. */
+  /** It runs unless its call has stored a value, even after a pivot or the success of the saga. */
+  unlessDone?: true | undefined;
+  /** `undoAlone` sends a compensation from a copy of the row in a `run` of its own, which outlasts a saga that succeeds. */
   run?: string | undefined;
   originalRun?: string | undefined;
 };
@@ -160,6 +167,28 @@ export function hasSucceeded({ child, thrown }: StepRow): boolean {
 export function heldUndos(steps: readonly StepRow[]): StepRow[] {
   const lastPivot = steps.findLastIndex(({ pivot }) => pivot);
   return steps.filter(({ undo }, index) => index >= lastPivot && undo?.state === "held");
+}
+
+/** Whether the step is a call that may have acted, has stored no value, and is still to be compensated. */
+export function owesUndo({ state, undo }: StepRow): boolean {
+  return state !== "done" && undo?.state === "held" && undo.unlessDone === true;
+}
+
+/** Sends the compensation of a call outside the order of its saga. The caller must commit `job`, and store `row` as the step. */
+export function undoAlone(
+  t: Pick<JobTransaction, "put">,
+  { queue, id, run }: JobName & { run: string },
+  call: StepRow,
+  data: Encoded,
+): { row: StepRow; job: NewJob } {
+  const [held, key] = [call.undo as UndoState, idempotencyKey(run, call)];
+  const name = { run: digest(run, call.order), order: call.order };
+  const undo: UndoState = { ...held, data: "null", state: "sent", saga: { queue, id, key }, originalRun: run };
+  t.put<StepRow>(stepKey(name), { ...call, key, undo });
+  return {
+    row: { ...call, undo: { ...held, state: "done", run: name.run } },
+    job: undoJob(name, undo, data, call.until),
+  };
 }
 
 /** Whether a compensation of the saga may have to wait for something that this step has begun. */

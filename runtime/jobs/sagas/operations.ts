@@ -14,9 +14,9 @@ import type { BulkChange, JobSummary } from "../selection/summary.js";
 import { isUploadQueue, refuseForUploads } from "../validation.js";
 import type { Ancestors } from "./ancestors.js";
 import { Bursts } from "./bursts.js";
-import { keptFailures, withHandledFailures } from "./failures.js";
+import { withHandledFailures } from "./failures.js";
 import { earlyKey, inboxesOf, leavesEarlyEvents } from "./inbox.js";
-import { belongsToSaga, type Head, headKey, headsOf, isChild, type JobName, readHeads, readSteps } from "./layout.js";
+import { belongsToSaga, type Head, headKey, headsOf, isChild, type JobName, readHeads } from "./layout.js";
 import { followedInParents, planRetry, type RetryPlan, refusedRetry } from "./retry-plan.js";
 import type { Teardowns } from "./teardowns.js";
 import type { SagaTransitions } from "./transitions.js";
@@ -104,11 +104,11 @@ export class Operations {
     }
   }
 
-  retry(queue: string, id: string, reopen: readonly string[] = []): Promise<number> {
+  retry(queue: string, id: string, reopen?: readonly string[]): Promise<number> {
     return this.inTurn(() => this.#retry(queue, id, reopen));
   }
 
-  async #retry(queue: string, id: string, reopen: readonly string[]): Promise<number> {
+  async #retry(queue: string, id: string, reopen?: readonly string[]): Promise<number> {
     const { store } = this.#parts;
     const [job] = await store.reader.get(queue, [id]);
     if (job?.state !== "failed") return 0;
@@ -120,7 +120,7 @@ export class Operations {
   /** Finds out what a retry of these failed jobs would do. `failures` also has the final failures of the jobs that it would refuse. */
   async previewRetry<Job extends Sent>(
     given: readonly Job[],
-    reopen: readonly string[] = [],
+    reopen?: readonly string[],
     known?: readonly (Head | undefined)[],
   ): Promise<Preview<Job>> {
     const heads = known ?? (await this.#headsInQueue(given));
@@ -156,11 +156,11 @@ export class Operations {
   }
 
   /** A job without a head cannot begin a saga unless it runs, so only the other jobs need a commit each. */
-  async changeMany(change: BulkChange): Promise<number> {
+  async changeMany(change: BulkChange, reopen?: readonly string[]): Promise<number> {
     const { action, jobs, keepMs } = change;
     const write = (some: readonly JobSummary[]) =>
       some.length > 0 ? this.#parts.store.writer.changeMany({ ...change, jobs: some }) : 0;
-    if (action === "retry") return write((await this.#prepareRetry(jobs)).jobs);
+    if (action === "retry") return write((await this.#prepareRetry(jobs, reopen)).jobs);
     if (action === "run") return this.#skipBackoffs(jobs).then(() => write(jobs));
     const stored = await readAll(
       this.#parts.keys,
@@ -188,7 +188,7 @@ export class Operations {
     return count;
   }
 
-  async #prepareRetry<Job extends Sent>(jobs: readonly Job[], reopen: readonly string[] = []): Promise<Preview<Job>> {
+  async #prepareRetry<Job extends Sent>(jobs: readonly Job[], reopen?: readonly string[]): Promise<Preview<Job>> {
     let heads = await this.#headsInQueue(jobs);
     const undecided = heads.flatMap((head) => (head?.tentative ? head.run : []));
     await eachOf(undecided, CONCURRENCY, (run) => this.#parts.teardowns.request(run));
@@ -199,17 +199,7 @@ export class Operations {
     const plan = await this.previewRetry(jobs, reopen, heads);
     await this.#changeHeads(plan.repairs, (sagas, repair) => sagas.extendRepair(repair));
     for (const one of plan.inParents) this.#parts.reports?.repeatedStep(one, one.step, one.followedBy);
-    if (reopen.length === 0)
-      await eachOf(plan.jobs, CONCURRENCY, (job) => this.#reportFutileRetry(job, heads[jobs.indexOf(job)]));
     return plan;
-  }
-
-  /** Such a retry is not refused, because the job may have failed for a reason that is no step, such as a bug that has been fixed. */
-  async #reportFutileRetry(job: Sent, head: Head | undefined): Promise<void> {
-    if (head?.sentAt !== job.sentAt || head.repair?.orders.length !== 0) return;
-    const steps = await readSteps(this.#parts.keys, head.run);
-    if (steps.some(({ state, thrown }) => state === "started" || (state === "failed" && !thrown))) return;
-    this.#parts.reports?.keptFailures(job, keptFailures(steps, head.repair), "reopens no step");
   }
 
   async #skipBackoffs(jobs: readonly (JobName & Pick<JobRecord, "startedAt">)[]): Promise<void> {

@@ -279,7 +279,7 @@ async function apply(sagas: SagaTransitions, change: JobChange): Promise<JobChan
     );
     return waits ? change : { ...change, delayMs: 0 };
   }
-  if (change.kind === "failed" && !change.cancels) await sagas.fail(change.job, known?.failures());
+  if (change.kind === "failed" && !change.cancels) await sagas.fail(change.job, known?.failures(), change.error);
   else if (change.kind === "done") {
     await sagas.advance(change.job, "done");
     await sagas.succeed(change.job, change.keepMs, known?.stored());

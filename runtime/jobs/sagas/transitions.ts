@@ -5,12 +5,14 @@
 
 import { encodeValue } from "../../encoding/values.js";
 import { withTransaction } from "../commits/origin.js";
+import { draftOf } from "../job-draft.js";
 import type { ClaimedJob, JobChange, JobTransaction, KeyAccess } from "../job-store.js";
 import { commit, inBatches, scannerOf } from "../key-requests.js";
 import { noteInParent, openRowOf } from "./children.js";
 import { repairOf, type SeenFailures } from "./failures.js";
 import { deleteInbox, earlyKey, Inbox, leavesEarlyEvents } from "./inbox.js";
 import {
+  digest,
   type Head,
   hasSucceeded,
   headKey,
@@ -19,6 +21,7 @@ import {
   internalJob,
   isUnsettled,
   type JobName,
+  owesUndo,
   parentStepOf,
   partKey,
   type Repair,
@@ -31,16 +34,19 @@ import {
   stepUndoneBy,
   type Teardown,
   teardownKey,
+  undoAlone,
   undoJob,
 } from "./layout.js";
 
 /** So many steps fit into a commit of etcd next to the application's own writes. An internal job expires the steps of a longer saga. */
 const STEPS_PER_COMMIT = 12;
+const UNDOS_PER_COMMIT = 2;
 const EXPIRED_PER_COMMIT = 250;
 
 export const ALREADY_ENDED = "the compensation of this job has begun, so it cannot run again. Send a new job instead";
 
-export type Expiry = { run: string; keepMs: number };
+/** `id` is that of the saga's job. Without `keepMs`, the job is a dead letter, whose steps stay. */
+export type Expiry = { id: string; run: string; keepMs: number | undefined };
 type NewestFirst = Iterable<StepRow> | AsyncIterable<StepRow>;
 type Writer = Pick<JobTransaction, "get" | "read" | "scan" | "put" | "del" | "abort" | "snapshot">;
 type Saga = JobName & Pick<Head, "run" | "sentAt">;
@@ -58,7 +64,7 @@ export class SagaTransitions {
     this.#keys = scannerOf(t, keys);
   }
 
-  /** Drops the compensations. With `known` steps it needs no read, because nobody else can end the saga while the lease is held. */
+  /** Drops the compensations of the finished steps. With `known` steps it needs no read, because nobody else can end the saga while the lease is held. */
   async succeed(job: ClaimedJob, keepMs: number, known: { run: string; steps: StepRow[] } | undefined): Promise<void> {
     const open = known ? ({ run: known.run, sentAt: job.sentAt, state: "open" } as const) : await this.read(job);
     if (!open) return;
@@ -68,16 +74,16 @@ export class SagaTransitions {
     const steps = known?.steps ?? (await readSteps(this.#keys, head.run));
     const hasLeftovers = steps.some(({ child, state }) => child && (child.isParked || state === "failed"));
     if (hasLeftovers) this.#beginTeardown(job, head, { outcome: "expire" });
-    else this.#close(job, head, steps);
+    else await this.#close(job, head, steps);
   }
 
   /** A saga with nothing to undo stays open, so that a retry by hand continues after its finished steps. */
-  async fail(job: ClaimedJob, seen: SeenFailures | undefined): Promise<void> {
+  async fail(job: ClaimedJob, seen: SeenFailures | undefined, error: string): Promise<void> {
     const head = await this.read(job);
     if (head?.state !== "open") return;
     const steps = await readSteps(this.#keys, head.run);
     const strict = seen?.reached.size ? head.strict === true : head.strict;
-    const repair = repairOf(steps, { ...head, strict }, seen);
+    const repair = repairOf(steps, { ...head, strict }, seen, seen && digest(...error.split("\n", 1)));
     const blamed = steps.find(({ name }) => name === seen?.thrown.at(-1));
     const hasBegunUndo = steps.some(
       ({ undo, order }) => undo?.run && (repair.orders.includes(order) || order === blamed?.order),
@@ -168,8 +174,7 @@ export class SagaTransitions {
     if (originalRun) this.touched.add(originalRun);
     else this.#touchParentOf(saga);
     if (head?.run === run) await this.#settle(saga, { ...head, state: "compensated" }, steps);
-    else if (!steps.some(isUnsettled) || !(await this.#hasTeardown(run)))
-      this.#expire(saga.queue, { run, keepMs: 0 }, steps);
+    else if (!steps.some(isUnsettled) || !(await this.#hasTeardown(run))) await this.#expire(saga, run, 0, steps);
   }
 
   /** Call this when the children of a tentative teardown have ended. The teardown goes on with its final outcome. */
@@ -196,8 +201,8 @@ export class SagaTransitions {
     }
     const steps = await readSteps(this.#keys, run);
     if (outcome === "undo" && ((await this.#isUndoing(run, steps)) || (await this.#compensate(saga, steps)))) return;
-    if (!head) return this.#expire(queue, { run, keepMs: 0 }, steps);
-    this.#close(saga, head.state === "compensating" ? { ...head, state: "compensated" } : head, steps);
+    if (!head) return this.#expire(saga, run, 0, steps);
+    await this.#close(saga, head.state === "compensating" ? { ...head, state: "compensated" } : head, steps);
   }
 
   /**
@@ -257,7 +262,7 @@ export class SagaTransitions {
     if (head.state === "open")
       return this.#undo(job, { ...head, state: heldUndos(steps).length > 0 ? "compensating" : "ended" }, steps, "all");
     if (steps.some(isUnsettled)) this.#beginTeardown(job, head, { stops: "all", outcome: "undo" });
-    else this.#close(job, head, steps);
+    else await this.#close(job, head, steps);
   }
 
   /** `given` has the state that follows `open`. Without `stops`, a teardown has stopped the children already. */
@@ -268,7 +273,7 @@ export class SagaTransitions {
     await noteInParent(this.#t, job, run, { canRepeat: false, isParked: undefined });
     if (!stops || steps.some(isUnsettled)) return this.#beginTeardown(job, head, { stops, outcome: "undo" });
     await this.#compensate({ ...job, run, sentAt }, steps);
-    this.#close(job, head, steps);
+    await this.#close(job, head, steps);
   }
 
   #beginTeardown({ queue, id }: JobName, head: Head, plan: Pick<Teardown, "stops" | "outcome">): void {
@@ -303,27 +308,29 @@ export class SagaTransitions {
   async #settle(job: JobName, head: Head, known?: readonly StepRow[]): Promise<void> {
     const steps = known ?? (await readSteps(this.#keys, head.run));
     if (steps.some(isUnsettled) && (await this.#hasTeardown(head.run))) this.#t.put<Head>(headKey(job), head);
-    else this.#close(job, head, steps);
+    else await this.#close(job, head, steps);
   }
 
   /** Writes the head of a saga that is not open, and lets its keys expire if neither its job nor a compensation needs them. */
-  #close(job: JobName, head: Head, steps: readonly StepRow[]): void {
+  async #close(job: JobName, head: Head, steps: readonly StepRow[]): Promise<void> {
     const { run, keepMs, state } = head;
-    if (keepMs === undefined || state === "compensating") {
-      this.#t.put<Head>(headKey(job), head);
-      return;
-    }
+    if (state === "compensating") return this.#t.put<Head>(headKey(job), head);
     keepFor(this.#t, headKey(job), head, keepMs);
-    this.#expire(job.queue, { run, keepMs }, steps);
+    await this.#expire(job, run, keepMs, steps);
   }
 
-  #expire(queue: string, expiry: Expiry, steps: readonly StepRow[]): void {
-    if (steps.length <= STEPS_PER_COMMIT) expireSteps(this.#t, expiry, steps);
-    else
-      this.changes.push({
-        kind: "send",
-        job: internalJob(queue, internalId("expire", expiry.run), encodeValue(expiry)),
-      });
+  /** Also sends the compensations of the failed calls that a pivot or the success of the saga has passed over. */
+  async #expire(
+    { queue, id }: JobName,
+    run: string,
+    keepMs: number | undefined,
+    steps: readonly StepRow[],
+  ): Promise<void> {
+    const [expiry, owed] = [{ id, run, keepMs }, steps.filter(owesUndo).length];
+    if (keepMs === undefined && owed === 0) return;
+    if (steps.length <= STEPS_PER_COMMIT && owed <= UNDOS_PER_COMMIT)
+      this.changes.push(...(await expireSteps(this.#t, queue, expiry, steps)));
+    else this.changes.push({ kind: "send", job: internalJob(queue, internalId("expire", run), encodeValue(expiry)) });
   }
 
   /** Sends the newest compensation that is held back, and resolves with whether there was one. */
@@ -360,23 +367,52 @@ async function nextToUndo(steps: NewestFirst): Promise<StepRow | undefined> {
 }
 
 /** The work of the internal job. It can be repeated. */
-export async function expireAll(keys: KeyAccess, expiry: Expiry): Promise<void> {
-  await inBatches(await readSteps(keys, expiry.run), EXPIRED_PER_COMMIT, (steps) =>
-    commit(keys, (t) => expireSteps(t, expiry, steps)),
+export async function expireAll(keys: KeyAccess, queue: string, expiry: Expiry): Promise<void> {
+  const steps = await readSteps(keys, expiry.run);
+  const expire = (some: readonly StepRow[]): Promise<void> =>
+    commit(keys, async (t) => {
+      for (const change of await expireSteps(t, queue, expiry, some)) draftOf(t).add(change);
+    });
+  await inBatches(steps.filter(owesUndo), UNDOS_PER_COMMIT, expire);
+  await inBatches(
+    steps.filter((row) => !owesUndo(row)),
+    EXPIRED_PER_COMMIT,
+    expire,
   );
 }
 
-/** Large values are deleted at once, because only a replay or a compensation reads them. */
-function expireSteps(t: Pick<Writer, "put" | "del">, { run, keepMs }: Expiry, steps: readonly StepRow[]): void {
-  for (const row of steps) {
-    const name = { run, order: row.order };
-    keepFor(t, stepKey(name), { ...row, child: row.child && { ...row.child, isClosed: true } }, keepMs);
-    if (row.value === true || row.child) t.del(partKey(name, "value"));
-    if (row.undo?.data === true) t.del(partKey(name, "undo"));
+/** Resolves with the compensations to send. */
+async function expireSteps(
+  t: Writer,
+  queue: string,
+  { id, run, keepMs }: Expiry,
+  steps: readonly StepRow[],
+): Promise<JobChange[]> {
+  const changes: JobChange[] = [];
+  for (const step of steps) {
+    const name = { run, order: step.order };
+    // The commit checks this read, so the compensation is sent once.
+    let row = owesUndo(step) ? (await t.get<StepRow>(stepKey(name))).value : step;
+    if (!row) continue;
+    if (owesUndo(row)) {
+      const data = encodeValue((await readPart(t, partKey(name, "undo"), row.undo?.data)) ?? null);
+      const sent = undoAlone(t, { queue, id, run }, row, data);
+      changes.push({ kind: "send", job: sent.job });
+      row = sent.row;
+    } else if (keepMs === undefined) continue;
+    expireStep(t, name, row, keepMs);
   }
+  return changes;
 }
 
-function keepFor(t: Pick<Writer, "put" | "del">, key: string, value: Head | StepRow, keepMs: number): void {
+/** Large values are deleted at once, because only a replay or a compensation reads them. */
+function expireStep(t: Writer, name: StepName, row: StepRow, keepMs: number | undefined): void {
+  keepFor(t, stepKey(name), { ...row, child: row.child && { ...row.child, isClosed: true } }, keepMs);
+  if (row.value === true || row.child) t.del(partKey(name, "value"));
+  if (row.undo?.data === true) t.del(partKey(name, "undo"));
+}
+
+function keepFor(t: Pick<Writer, "put" | "del">, key: string, value: Head | StepRow, keepMs: number | undefined): void {
   if (keepMs === 0) t.del(key);
-  else t.put(key, value, { ttlMs: keepMs });
+  else t.put(key, value, keepMs === undefined ? {} : { ttlMs: keepMs });
 }

@@ -273,7 +273,6 @@ export class RunningJob {
       shown: this.#shown,
       signal: this.#signal(),
       deadlineMs: this.#task.policy.deadlineMs,
-      strict: this.#task.policy.strict === true,
       skippedMs: Math.max(0, this.#skippedUntil - this.claimed.startedAt),
       now: () => this.claimed.startedAt + Math.round(performance.now() - this.#receivedAt),
       whyNotRunning: () => this.#whyNotRunning(),

@@ -267,9 +267,8 @@ t.test("states, sagas and mistyped queues", async (t) => {
   await app.send("orders", null, { id: "refunded" });
   await app
     .queue("orders")
-    .drain(
-      (job) => job.call("ship", () => Promise.reject(new Error("down"))).finally(() => job.call("refund", () => 1)),
-      { strict: true },
+    .drain((job) =>
+      job.call("ship", () => Promise.reject(new Error("down"))).finally(() => job.call("refund", () => 1)),
     );
   t.match(await type("retry orders refunded"), { code: 2, err: /"ship".*"refund".*--reopen/s });
   t.match(await type("retry orders --reopen ship"), { code: 2, err: /requires the ID/ });

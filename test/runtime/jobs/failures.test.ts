@@ -161,7 +161,7 @@ const storedCauses: Tried = async (t, [shop]) => {
       await job.call("list", fail).catch((error) => seen.push([error.cause?.code, error.cause?.body, error.response]));
       await job.sleep("pack", 60_000);
     },
-    { strict: true, skipDelays: true },
+    { skipDelays: true },
   );
   t.strictSame(seen, Array(2).fill(["23505", undefined, { status: 409 }]), "in the first run and in the replay");
 };

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Job, JobOptions, StoreTransaction } from "../../../runtime/client.js";
 import type { Fact } from "../model/history.js";
-import { BACKOFF_MS, LEASE_MS, policyOf, SAGA_QUEUES, STRICT_SAGAS, UNDO_QUEUE } from "../model/queues.js";
+import { BACKOFF_MS, LEASE_MS, policyOf, SAGA_QUEUES, UNDO_QUEUE } from "../model/queues.js";
 import {
   type Action,
   type Effect,
@@ -36,7 +36,7 @@ export function startSagaWorkers(application: Application): void {
     });
   for (const queue of SAGA_QUEUES) {
     try {
-      work(queue, queue === STRICT_SAGAS);
+      work(queue, true);
     } catch (error) {
       // An earlier release does not know the option.
       if (!String(error).includes('unknown field "strict"')) throw error;

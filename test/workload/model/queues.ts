@@ -27,8 +27,6 @@ export const REPORTING_MS = 200;
 export const PAUSED_SAGAS = "paused-sagas";
 /** The queues of sagas and their children. Only the rules for sagas and liveness apply to them and to the queue of compensations. */
 export const SAGA_QUEUES = ["sagas", PAUSED_SAGAS, "limited-sagas"] as const;
-/** The workers of this queue have the option `strict`, so a tree can have jobs of both modes. */
-export const STRICT_SAGAS = "sagas";
 export const UNDO_QUEUE = "compensations";
 /** No fault may dead-letter a compensation, because that would rightly leave its saga half undone. */
 const MANY_ATTEMPTS = 1000;

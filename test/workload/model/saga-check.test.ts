@@ -181,8 +181,9 @@ rejects("compensation", "a refund with another key", (s, isBad) =>
     .undo("a", "card", isBad ? "2" : "1"),
 );
 rejects("compensation", "the card and the wallet both pay", (s, isBad) => {
-  s.send(plan("a", { ...CARD, undoIfFailed: isBad })).start("a");
+  s.send(plan("a", CARD)).start("a");
   s.note("a", { type: "asked", action: "card", key: "key" }).commit("a", "wallet").succeed("a");
+  if (!isBad) s.undo("a", "card", "key");
 });
 
 rejects("repair", "the same failure of a child after a retry", (s, isBad) => {
@@ -268,13 +269,14 @@ rejects("reused-id", "a start during the cancelled handler", (s, isBad) => {
     () => s.start("b"),
   );
 });
-rejects("reused-id", "a removed dead letter that keeps its id", (s, isBad) =>
-  s
-    .send(plan("a"))
-    .start("a")
-    .command({ kind: isBad ? "remove" : "cancel" })
-    .send(plan("b")),
-);
+for (const kind of ["remove", "cancel"] as const)
+  rejects("reused-id", `a job that keeps its id after ${kind}`, (s, isBad) =>
+    s
+      .send(plan("a"))
+      .start("a")
+      .command({ kind }, true, isBad ? "committed" : "unknown")
+      .send(plan("b")),
+  );
 rejects("reused-id", "a removed done job that frees its id", (s, isBad) =>
   s.send(plan("a")).start("a")[isBad ? "succeed" : "start"]("a").command({ kind: "remove" }).send(plan("b")).start("b"),
 );

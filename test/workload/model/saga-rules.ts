@@ -36,7 +36,9 @@ export const SAGA_RULES: Rules = {
 
   *"compensation-order"(model) {
     for (const saga of sagasOf(model).filter(({ mayRestart }) => !mayRestart)) {
-      const actions = actionsOf(saga.plan).filter(({ undoIfFailed }) => !undoIfFailed);
+      const actions = actionsOf(saga.plan).filter(
+        (one) => !one.undoIfFailed && !(one.kind === "call" && one.fallback && stands(saga, one)),
+      );
       for (const older of actions) {
         const startedAt = firstOf(saga.undoStarts.filter(({ action }) => action === older.name));
         const newer = actions.find(
@@ -124,7 +126,10 @@ function stands(saga: Saga, action: Action): boolean {
 
 /** The `undo` of a call is stored before the call starts, so it may also run for a call that never reached the service. */
 function rangeOfCall(saga: Saga, action: Action, keys: number): Range {
-  const isKept = stands(saga, action) && !(action.undoIfFailed && hasFallenBack(saga, action));
+  const isKept = stands(saga, action) && !hasFallenBack(saga, action);
+  // A dead letter that can still be retried keeps the compensation of a failed call before its pivot.
+  const isOpen = saga.root.tree.some(({ stored }) => stored?.state === "failed") && !Number.isFinite(saga.undoneAt);
+  if (!isKept && isOpen && !action.undoIfFailed && stands(saga, action)) return [0, Math.max(keys, 1)];
   if (saga.mayRestart) return isKept ? [keys - 1, keys - 1] : [keys, keys];
   return isKept ? [0, 0] : [Math.min(keys, 1), 1];
 }

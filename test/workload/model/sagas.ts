@@ -121,9 +121,12 @@ export class Saga {
     );
   }
 
-  /** When the first compensation started that shows the saga being undone. An `undoIfFailed` also runs in a saga that goes on. */
+  /** When the first compensation started that shows the saga being undone. That of a call with a fallback also runs in a saga that succeeds. */
   get undoneAt(): number {
-    const starts = this.undoStarts.filter(({ action }) => !this.action(action)?.undoIfFailed);
+    const starts = this.undoStarts.filter(({ action }) => {
+      const { kind, fallback } = this.action(action) ?? {};
+      return kind !== "call" || !fallback;
+    });
     return Math.min(...starts.map(({ at }) => at));
   }
 

@@ -162,7 +162,9 @@ export const jobOperations: Operations = {
           reopen: z
             .array(z.string())
             .optional()
-            .describe("With `id`: steps that run again although their failures are final."),
+            .describe(
+              "With `id`: steps that run again although their failures are final. An empty list retries a saga although its last retry has changed nothing.",
+            ),
           dryRun: z.boolean().optional().describe("With `id`: describes the retry, and changes nothing."),
         }),
         "The queue. With `id`, only that job is retried.",

@@ -28,7 +28,7 @@ export type Arrival = { serial: number; order: string; point: Point };
 export type Effect = "reserved" | "shipped" | "restocked";
 type Order = { order: string };
 
-const OPTIONS: WorkOptions = { strict: true, leaseMs: 1500, backoffMs: 100, maxAttempts: 100 };
+const OPTIONS: WorkOptions = { leaseMs: 1500, backoffMs: 100, maxAttempts: 100 };
 
 /** `record` adds the effect of a step to its transaction. */
 export function workCheckouts(

@@ -29,7 +29,7 @@ export const RETRY: Action = {
   question: (subject) => `Retry ${subject}?`,
   explanation: "A retried job starts again from its first attempt. Fix the cause of the failure first.",
   applies: ({ state, compensation }) => state === "failed" && compensation === undefined,
-  run: ({ queue, id }, reopen) => tell("v1/retries", "jobs", { queue, id, reopen }),
+  run: ({ queue, id }, reopen) => tell("v1/retries", "jobs", { queue, id, ...(reopen.length > 0 && { reopen }) }),
 };
 
 export const RUN_NOW: Action = {

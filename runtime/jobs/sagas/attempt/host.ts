@@ -19,7 +19,6 @@ export type StepHost = {
   readonly sagas: Sagas;
   readonly reports: JobReports;
   readonly signal: AbortSignal;
-  readonly strict: boolean;
   /** The timeout of the attempt. */
   readonly deadlineMs: number;
   /** How far `skipDelays` has moved the clock of sleeps, timeouts and backoffs ahead of `now`. */

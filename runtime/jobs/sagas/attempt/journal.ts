@@ -9,16 +9,14 @@ import { Semaphore } from "../../../async/semaphore.js";
 import { decodePayload } from "../../../encoding/payloads.js";
 import { draftOf } from "../../job-draft.js";
 import { commit, inBatches, readEncoded } from "../../key-requests.js";
-import { resultIn } from "../../outcomes.js";
+import { isUnstorable } from "../../outcomes.js";
 import { nameOf } from "../../reports.js";
 import { awaitsRepair, reopened } from "../failures.js";
 import { installationOf } from "../installation.js";
 import {
-  childId,
   digest,
   type Head,
   headKey,
-  idempotencyKey,
   partKey,
   type Repair,
   readSteps,
@@ -26,7 +24,7 @@ import {
   type StepRow,
   stepKey,
   teardownKey,
-  undoJob,
+  undoAlone,
   writePart,
 } from "../layout.js";
 import { followerOf } from "../old-sagas.js";
@@ -46,7 +44,7 @@ export class Journal {
   run: string;
   readonly order: SettlementOrder;
   /** A saga keeps the mode of its first step, because its handler gets other errors and takes other paths in the other mode. */
-  strict: boolean;
+  strict = true;
   lingerMs = 0;
   /** See `Suspended`. */
   awaitsTeardown = false;
@@ -62,6 +60,7 @@ export class Journal {
   /** False once a commit has failed, because `#rows` then has rows that may not be stored. */
   #isCertain = true;
   #installation: string | undefined;
+  #undoesFailedCalls: true | undefined = true;
   #nextOrder = 1;
   #count = 0;
   /** The commits that run none of the application's code take turns, because all of them write the head. */
@@ -70,7 +69,6 @@ export class Journal {
   constructor(host: StepHost, order: SettlementOrder) {
     this.#host = host;
     this.order = order;
-    this.strict = host.strict;
     this.run = runOf(host.job);
   }
 
@@ -183,7 +181,11 @@ export class Journal {
     this.lingerMs = lingerMs;
     this.repair = repair;
     const rows = await readSteps(this.#host.keys, run);
-    if (rows.length > 0) this.strict = head.strict === true;
+    if (rows.length > 0) {
+      this.strict = head.strict === true;
+      // A worker of an earlier release drops the field of the head.
+      this.#undoesFailedCalls = head.undoesFailedCalls ?? rows.find(({ undo }) => undo?.unlessDone)?.undo?.unlessDone;
+    }
     if (repair && rows.some(({ child }) => child)) await this.#awaitTeardown(rows);
     return rows.map((row) => {
       // A call whose compensation has been sent must not act again under its key.
@@ -228,13 +230,12 @@ export class Journal {
   /** The first run gets its outcome from the row too, so it sees what a replay will see. */
   outcomeOf(row: StepRow): Outcome {
     if (row.thrown && row.state !== "done") return { row, error: restoredError(row.thrown) };
-    const { name, value, child, order } = row;
+    const { name, value } = row;
     const encoded = value === true ? this.#large.get(name) : value;
     this.#large.delete(name);
-    const reason = child && resultIn(encoded).resultError;
-    if (child && reason)
-      this.#host.reports.missingResult({ queue: child.queue, id: childId({ run: this.run, order }) }, reason);
-    return { row, value: reason || encoded === undefined ? undefined : decodePayload(encoded) };
+    // An earlier release has let the handler go on from a child whose result could not be stored.
+    const isMissing = encoded === undefined || (row.child !== undefined && isUnstorable(encoded));
+    return { row, value: isMissing ? undefined : decodePayload(encoded) };
   }
 
   /** Gives a row its position. Call this in the function of the commit that writes the row. */
@@ -275,7 +276,8 @@ export class Journal {
     if (undo) {
       if (row.undo?.data === true) t.del(partKey(name, "undo"));
       const data = writePart(t, partKey(name, "undo"), undo.data);
-      row.undo = { queue: undo.queue, data, state: "held", traceparent: job.traceparent };
+      const unlessDone = row.kind === "call" ? this.#undoesFailedCalls : undefined;
+      row.undo = { queue: undo.queue, data, state: "held", traceparent: job.traceparent, unlessDone };
     }
     if (this.repair) row.repair = this.repair.id;
     t.put<StepRow>(stepKey(name), row);
@@ -293,26 +295,21 @@ export class Journal {
       lingerMs: this.lingerMs || undefined,
       repair,
       strict: this.strict,
+      undoesFailedCalls: this.#undoesFailedCalls,
     });
   }
 
   /** Like `write`, and sends the compensation of the row at once. */
-  writeUndone(t: StoreTransaction, row: StepRow, { queue, data }: CheckedUndo): StepRow {
-    const { job } = this.#host;
-    const name = { run: digest(this.run, row.order), order: row.order };
-    const key = idempotencyKey(this.run, row);
-    const saga = { queue: job.queue, id: job.id, key };
+  writeUndone(t: StoreTransaction, call: StepRow, { queue, data }: CheckedUndo): StepRow {
     const undo = {
       queue,
-      data: "null",
-      state: "sent",
-      saga,
-      traceparent: job.traceparent,
-      originalRun: this.run,
+      data: call.undo?.data ?? "null",
+      state: "held",
+      traceparent: this.#host.job.traceparent,
     } as const;
-    t.put<StepRow>(stepKey(name), { ...row, key, undo });
-    draftOf(t).add({ kind: "send", job: undoJob(name, undo, data, row.until) });
-    return this.write(t, { ...row, undo: { queue, data: row.undo?.data ?? "null", state: "done", run: name.run } });
+    const { row, job } = undoAlone(t, { ...this.#host.job, run: this.run }, { ...call, undo }, data);
+    draftOf(t).add({ kind: "send", job });
+    return this.write(t, row);
   }
 
   /** Resumes a job that was suspended too early. It needs no lease. */

@@ -54,7 +54,7 @@ async function plansFor(host: StepHost, run: string, given: readonly Reopening[]
   for (const child of await locateChildren(host, run, rows)) {
     const [action, { order, name, followedBy }] = [await actionFor(host, child), child.row];
     const isRefused =
-      action === "retry" && child.head?.sentAt === child.newest?.sentAt && (await planRetry(host, child)).refusal;
+      action === "retry" && child.head?.sentAt === child.newest?.sentAt && (await planRetry(host, child, [])).refusal;
     if (action === "send" && followedBy) host.reports.repeatedStep(host.job, name, followedBy);
     plans.push({ child, job: jobs.get(order) as NewJob, action: isRefused ? "keep" : action });
   }
@@ -79,7 +79,7 @@ async function actionFor({ keys }: StepHost, child: Child): Promise<Plan["action
 async function retryAll({ sagas }: StepHost, plans: readonly Plan[]): Promise<void> {
   const failed = plans.flatMap(({ action, child }) => (action === "retry" && child.newest) || []);
   for (const [queue, jobs] of groupBy(failed, (job) => job.queue))
-    await sagas.operations.changeMany({ action: "retry", queue, jobs, keepMs: 0 });
+    await sagas.operations.changeMany({ action: "retry", queue, jobs, keepMs: 0 }, []);
 }
 
 async function carryOut(

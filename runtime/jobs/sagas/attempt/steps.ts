@@ -5,7 +5,7 @@ import { deferred } from "../../../async/deferred.js";
 import { copyOfPayload } from "../../../encoding/payloads.js";
 import { propertyOf } from "../../../support/thrown-values.js";
 import type { NewJob } from "../../job-store.js";
-import { hasFailed, keptFailures, missedFailures, type SeenFailures } from "../failures.js";
+import { hasFailed, missedFailures, type SeenFailures } from "../failures.js";
 import { childId, type StepRow } from "../layout.js";
 import { type KnownSteps, withSteps } from "../sagas.js";
 import {
@@ -142,11 +142,8 @@ export class Steps implements KnownSteps {
   /** Call this when the job has succeeded. */
   reportLeftovers(): void {
     const { reports, job } = this.#host;
-    for (const { kind, name, state, until, undo, retryAt } of this.#journal.known) {
-      if (state !== "failed") continue;
-      if (kind === "call" && until !== undefined && undo?.state === "held") reports.droppedUndo(job, name);
-      if (retryAt !== undefined) reports.droppedRetry(job, kind, name);
-    }
+    for (const { kind, name, state, retryAt } of this.#journal.known)
+      if (state === "failed" && retryAt !== undefined) reports.droppedRetry(job, kind, name);
   }
 
   /**
@@ -159,15 +156,14 @@ export class Steps implements KnownSteps {
   }
 
   async #review(thrown: unknown): Promise<boolean> {
-    const [host, journal] = [this.#host, this.#journal];
+    const journal = this.#journal;
     const { repair } = journal;
-    const isBlamed = this.received.blame(thrown);
+    this.received.blame(thrown);
     if (!repair || this.#suspension.state === "suspended") return false;
     const missed = journal.strict ? [] : missedFailures(journal.known, repair, this.failures());
     // The id stays, so that one retry reopens each step at most once.
     const extended = { ...repair, orders: [...repair.orders, ...missed] };
     if (missed.length > 0) await journal.inTurn((t) => journal.writeHead(t, extended));
-    else if (!isBlamed) host.reports.keptFailures(host.job, keptFailures(journal.known, repair), "has failed again");
     return missed.length > 0;
   }
 

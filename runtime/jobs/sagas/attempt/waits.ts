@@ -10,10 +10,12 @@ import { encodeValue } from "../../../encoding/values.js";
 import { draftOf } from "../../job-draft.js";
 import { chunksOf, isTooLarge } from "../../key-requests.js";
 import { inStepSpan, startSend } from "../../observability/spans.js";
+import { errorOfResult, isUnstorable } from "../../outcomes.js";
 import { type ChildEnd, endedChildren, withEnd } from "../children.js";
 import { undeliveredEvents } from "../events.js";
 import { Inbox, type Received, type ReceivedEvents, readEvents } from "../inbox.js";
-import { type StepRow, stepKey } from "../layout.js";
+import { childId, type StepRow, stepKey } from "../layout.js";
+import { storedError } from "../stored-errors.js";
 import type { Child } from "../validation.js";
 import { type Outcome, type Pause, type Reached, type StepHost, timerNow } from "./host.js";
 import type { Journal } from "./journal.js";
@@ -191,9 +193,13 @@ export class Waits {
   /** An early event of the application can have the name of a child, and does not end it. */
   #writeChild(t: StoreTransaction, { wait, end }: Finding, stored: StepRow): StepRow {
     const journal = this.#journal;
-    const row = end && !stored.child?.endedAt ? withEnd(t, journal.run, stored, end) : stored;
-    return row.child?.endedAt
-      ? journal.write(t, journal.settled({ ...wait, row }, row.thrown ? "failed" : "done"))
-      : row;
+    let row = end && !stored.child?.endedAt ? withEnd(t, journal.run, stored, end) : stored;
+    if (!row.child?.endedAt) return row;
+    if (!row.thrown && isUnstorable(row.value)) {
+      const child = { queue: row.child.queue, id: childId({ run: journal.run, order: row.order }) };
+      const thrown = storedError(errorOfResult(child, row.value));
+      row = { ...row, thrown, error: thrown.message };
+    }
+    return journal.write(t, journal.settled({ ...wait, row }, row.thrown ? "failed" : "done"));
   }
 }

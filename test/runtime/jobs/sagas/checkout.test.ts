@@ -4,7 +4,7 @@ import type { AyesError, Job } from "../../../../runtime/client.js";
 import { t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
 import { everywhere, type Shared } from "../shops.js";
-import { takeWarning } from "../warnings.js";
+import "../warnings.js";
 import { type Cases, HOUR_MS, Scene, SKIP } from "./scene.js";
 
 const CASES: Cases = {
@@ -135,8 +135,7 @@ const CASES: Cases = {
     await s.queue.send(null, { id: "b" });
     await s.queue.drain(() => ({ reply: new Map() }));
     t.match(await s.get("b"), { state: "done", result: undefined, resultError: /field reply of the result/ });
-    t.equal(await s.remote.result("b"), undefined);
-    t.match(await takeWarning(`the result of job b of queue ${s.name} `), /field reply/);
+    await t.rejects(s.remote.result("b"), { code: "invalid", message: /is done, but .*field reply/ });
   },
 };
 

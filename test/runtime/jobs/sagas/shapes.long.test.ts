@@ -1,10 +1,11 @@
-/** What one retry reopens, for each shape of a handler. These cases do not depend on the engine. */
+/** What one retry reopens, for each shape of a handler whose saga has begun by the old rules. These cases do not depend on the engine. */
 
 import { setImmediate } from "node:timers/promises";
 import type { Job } from "../../../../runtime/client.js";
 import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
-import { takeWarning, warningsWith } from "../warnings.js";
+import "../warnings.js";
+import { byOldRules } from "./old-rules.js";
 import { Scene } from "./scene.js";
 
 /** `part` sends a child. During the outage, the children whose names end with "!" fail. They end in the order of their names. */
@@ -32,7 +33,11 @@ class Outage extends Scene {
   }
 
   async settle(): Promise<void> {
-    do await this.queue.drain((job) => this.handle(job), { maxAttempts: 1 });
+    do
+      await this.queue.drain(
+        byOldRules((job) => this.handle(job)),
+        { maxAttempts: 1 },
+      );
     while (await this.runParts());
   }
 
@@ -64,7 +69,7 @@ function repairs(title: string, repeated: string[], handler: Handler, reopen: st
     const s = await failed(handler);
     t.equal(await s.queue.retry("a", { reopen }), true);
     await s.settle();
-    t.same([(await s.get()).state, s.repeated.sort(), warningsWith(`${s.name} reopens`)], ["done", repeated, []]);
+    t.same([(await s.get()).state, s.repeated.sort()], ["done", repeated]);
   });
 }
 
@@ -197,15 +202,14 @@ t.test("a fallback keeps its failure, although a later attempt ends just before 
   t.same([(await s.get()).state, s.repeated], ["done", []]);
 });
 
-t.test("a retry that reopens nothing says why", async (t) => {
+t.test("a retry that has changed nothing is not repeated", async (t) => {
   const s = await failed(async (tools) => {
     const failures = await convertAll(tools);
     await tools.step("summary");
     if (failures.length > 0) tools.job.fail(`${failures.length} files have failed`);
   });
   t.equal(await s.queue.retry("a"), true);
-  t.match(await takeWarning(`${s.name} reopens no step`), /step "a!" and 1 more, because .* reopen/);
   await s.settle();
-  t.match(await takeWarning(`${s.name} has failed again`), /step "a!"/);
+  await t.rejects(s.queue.retry("a"), { code: "invalid", message: /reopen: \["a!","c!"\]/ });
   t.same([(await s.get()).state, s.repeated], ["failed", []]);
 });

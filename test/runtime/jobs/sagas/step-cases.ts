@@ -90,8 +90,12 @@ export const STEP_CASES: Cases = {
       job.fail("enough");
     });
     t.strictSame(
-      [(await s.app.get(s.name)).value, (await s.get()).steps, await s.undone()],
-      [undefined, undefined, []],
+      [
+        (await s.app.get(s.name)).value,
+        (await s.get()).steps?.map(({ name, state, undo }) => [name, state, undo]),
+        await s.undone(),
+      ],
+      [undefined, ["aborts", "throws", "map", "large", "nested"].map((name) => [name, "failed", undefined]), []],
     );
   },
 

@@ -1,10 +1,11 @@
-/** A failure that another step has followed is final with `strict`, and is repeated only with a warning without it. */
+/** A failure that another step has followed is final. Only a saga that has begun by the old rules repeats it, with a warning. */
 
 import type { Job } from "../../../../runtime/client.js";
 import { takeWarning } from "../warnings.js";
+import { byOldRules } from "./old-rules.js";
 import type { Cases } from "./scene.js";
 
-const STRICT = { strict: true, skipDelays: true };
+const SKIP_DELAYS = { skipDelays: true };
 const ONCE = { retry: { maxAttempts: 1 } };
 const REFUSED = { code: "invalid", message: /"ship".*"refund".*reopen/ };
 
@@ -34,26 +35,81 @@ export const STRICT_CASES: Cases = {
     const shop = new Shop();
     await s.queue.send(null, { id: "a" });
     for (const down of [["ship"], []]) {
-      t.same(await s.queue.drain(shop.order, STRICT), { done: 0, failed: 1 });
+      t.same(await s.queue.drain(shop.order, SKIP_DELAYS), { done: 0, failed: 1 });
       await t.rejects(s.remote.retry("a"), REFUSED);
       await t.rejects(s.remote.retry("a", { reopen: ["ship", "refund"] }), { message: /no failed step "refund"/ });
       await t.rejects(s.remote.retry("a", { reopen: "ship" as never }), { message: /reopen must be an array/ });
       t.same([await s.remote.retryAll(), await s.remote.retry("a", { reopen: ["ship"] })], [0, true]);
       shop.down = down;
     }
-    await s.queue.drain(shop.order, STRICT);
+    await s.queue.drain(shop.order, SKIP_DELAYS);
     t.same([(await s.get()).state, shop.effects], ["done", ["refund", "ship"]]);
   },
 
-  async "without strict, each attempt that repeats a followed failure warns"(t, s) {
+  async "by the old rules, each attempt that repeats a followed failure warns"(t, s) {
     const shop = new Shop();
     await s.queue.send(null, { id: "a" });
-    await s.queue.drain(shop.order, { skipDelays: true, maxAttempts: 2 });
-    t.match(await takeWarning(`${s.name} runs again`), /"ship".*"refund".*strict/);
+    await s.queue.drain(byOldRules(shop.order), { skipDelays: true, maxAttempts: 2 });
+    t.match(await takeWarning(`${s.name} runs again`), /"ship".*"refund"/);
     shop.down = [];
     t.equal(await s.remote.retryAll(), 1);
-    await s.queue.drain(shop.order, STRICT);
+    await s.queue.drain(shop.order, SKIP_DELAYS);
     t.same(shop.effects, ["refund", "ship"], "a dead letter keeps the rules under which it has failed");
+  },
+
+  async "strict: false is refused"(t, s) {
+    await s.queue.send(null, { id: "a" });
+    await t.rejects(async () => s.queue.drain(() => 1, { strict: false }), {
+      code: "invalid",
+      message: /every new saga is strict/,
+    });
+    t.equal((await s.get()).state, "waiting");
+  },
+
+  async "a retry is refused once the last one has changed nothing"(t, s) {
+    const shop = new Shop();
+    let isBroken = true;
+    const order = async (job: Job): Promise<void> => {
+      await shop.call(job, "card").catch(() => shop.call(job, "wallet"));
+      if (isBroken) job.fail("a defect after the payment");
+    };
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(order);
+    t.equal(await s.remote.retryAll(), 1, "the cause may have been fixed");
+    await s.queue.drain(order);
+    await t.rejects(s.remote.retry("a"), {
+      code: "invalid",
+      message: /changed nothing.*reopen: \["card"\].*reopen: \[\]/s,
+    });
+    [shop.down, isBroken] = [[], false];
+    t.same([await s.remote.retryAll(), await s.remote.retry("a", { reopen: [] })], [0, true]);
+    await s.queue.drain(order);
+    t.same([(await s.get()).state, shop.effects], ["done", ["wallet"]]);
+  },
+
+  async "a saga without a failed step can be retried any number of times"(t, s) {
+    await s.queue.send(null, { id: "a" });
+    for (let round = 0; round < 3; round += 1) {
+      await s.queue.drain((job) => job.call("pay", () => 1).then(() => job.fail("a defect")));
+      t.equal(await s.remote.retry("a"), true);
+    }
+  },
+
+  async "a child whose result cannot be stored rejects in every replay, and does not run again"(t, s) {
+    const caught: string[] = [];
+    const order = async (job: Job): Promise<void> => {
+      await job.child("check", s.parts, null).catch((error) => caught.push(error.message));
+      await job.sleep("replay", 60_000);
+    };
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(order);
+    await s.parts.drain(() => new Set(["stolen card"]));
+    await s.queue.drain(order, SKIP_DELAYS);
+    t.match(
+      [(await s.get()).state, caught.length, caught[1]],
+      ["done", 2, /is done, but its result could not be stored/],
+    );
+    t.match(await s.parts.counts(), { done: 1, waiting: 0, cancelled: 0 });
   },
 
   async "every run gets the same error from a step that has had its fallback"(t, s) {
@@ -66,7 +122,10 @@ export const STRICT_CASES: Cases = {
       await shop.call(job, "ship");
     };
     await s.queue.send(null);
-    await s.queue.drain(order, { ...STRICT, backoffMs: (_, error) => reported.push(error instanceof ServiceError) });
+    await s.queue.drain(order, {
+      ...SKIP_DELAYS,
+      backoffMs: (_, error) => reported.push(error instanceof ServiceError),
+    });
     t.same([shop.effects, caught, reported], [["wallet", "ship"], Array(2).fill([false, 503]), [true]]);
   },
 
@@ -76,10 +135,10 @@ export const STRICT_CASES: Cases = {
     const order = (job: Job) =>
       job.call("all", () => pay(job).then(() => shop.call(job, "ship")), { retry: { maxAttempts: 2 } });
     await s.queue.send(null, { id: "a" });
-    await s.queue.drain(order, STRICT);
+    await s.queue.drain(order, SKIP_DELAYS);
     shop.down = [];
     await s.remote.retry("a");
-    t.same(await s.queue.drain(order, STRICT), { done: 1, failed: 0 });
+    t.same(await s.queue.drain(order, SKIP_DELAYS), { done: 1, failed: 0 });
     t.same(shop.effects, ["wallet", "ship"]);
   },
 
@@ -93,10 +152,10 @@ export const STRICT_CASES: Cases = {
         for (const event of ["packed", "sent"]) await job.waitFor(event);
       };
       await s.queue.send(null, { id });
-      await s.queue.drain(order, { strict });
+      await s.queue.drain(strict ? order : byOldRules(order), { strict: true });
       for (const event of ["packed", "sent"]) {
         await s.remote.notify(id, event);
-        await s.queue.drain(order, { strict: !strict });
+        await s.queue.drain(strict ? byOldRules(order) : order);
       }
       t.same([(await s.queue.get(id))?.state, shop.effects], ["done", ["wallet"]]);
       t.same(caught, Array(3).fill([!strict, 503]));
@@ -113,13 +172,13 @@ export const STRICT_CASES: Cases = {
       if (isBroken) job.fail("a defect after the payment");
     };
     await s.queue.send(null, { id: "a" });
-    await s.queue.drain(order, { strict: true });
+    await s.queue.drain(order);
     shop.down = [];
     await s.remote.notify("a", "transfer");
-    await s.queue.drain(order, { strict: true });
+    await s.queue.drain(order);
     isBroken = false;
     await s.remote.retry("a");
-    await s.queue.drain(order, { strict: true });
+    await s.queue.drain(order);
     t.same([(await s.get()).state, shop.effects], ["done", []]);
   },
 
@@ -130,12 +189,12 @@ export const STRICT_CASES: Cases = {
       if (card.status === "rejected") throw card.reason;
     };
     await s.queue.send(null, { id: "a" });
-    await s.queue.drain(order, { strict: true });
+    await s.queue.drain(order);
     shop.down = [];
     await s.remote.notify("a", "packed");
-    t.same([await s.queue.drain(order, { strict: true }), shop.effects], [{ done: 0, failed: 1 }, []]);
+    t.same([await s.queue.drain(order), shop.effects], [{ done: 0, failed: 1 }, []]);
     await s.remote.retry("a");
-    await s.queue.drain(order, { strict: true });
+    await s.queue.drain(order);
     t.same([(await s.get()).state, shop.effects], ["done", ["card"]]);
   },
 
@@ -143,11 +202,11 @@ export const STRICT_CASES: Cases = {
     const shop = new Shop();
     const order = (job: Job) => job.call("all", () => shop.order(job));
     await s.queue.send(null, { id: "a" });
-    t.same(await s.queue.drain(order, STRICT), { done: 0, failed: 1 });
+    t.same(await s.queue.drain(order, SKIP_DELAYS), { done: 0, failed: 1 });
     await t.rejects(s.remote.retry("a"), REFUSED);
     shop.down = [];
     await s.remote.retry("a", { reopen: ["ship"] });
-    await s.queue.drain(order, STRICT);
+    await s.queue.drain(order, SKIP_DELAYS);
     t.same(shop.effects, ["refund", "ship"]);
   },
 
@@ -156,10 +215,10 @@ export const STRICT_CASES: Cases = {
     const order = (job: Job) =>
       Promise.all(["card", "ship"].map((name) => shop.call(job, name, ONCE).then(() => shop.call(job, `log ${name}`))));
     await s.queue.send(null, { id: "a" });
-    await s.queue.drain(order, STRICT);
+    await s.queue.drain(order, SKIP_DELAYS);
     shop.down = [];
     t.equal(await s.remote.retry("a"), true);
-    await s.queue.drain(order, STRICT);
+    await s.queue.drain(order, SKIP_DELAYS);
     t.same(shop.effects.sort(), ["card", "log card", "log ship", "ship"]);
   },
 
@@ -168,7 +227,7 @@ export const STRICT_CASES: Cases = {
     const runParent = () => s.queue.drain((job) => job.child("order", s.parts, null));
     const settle = () =>
       runParent()
-        .then(() => s.parts.drain(shop.order, STRICT))
+        .then(() => s.parts.drain(shop.order, SKIP_DELAYS))
         .then(runParent);
     await s.queue.send(null, { id: "a" });
     await settle();
@@ -181,7 +240,7 @@ export const STRICT_CASES: Cases = {
 
   async "a child cannot be retried while its strict parent has yet to see the failure"(t, s) {
     await s.queue.send(null);
-    await s.queue.drain((job) => job.child("card", s.parts, null), { strict: true });
+    await s.queue.drain((job) => job.child("card", s.parts, null));
     await s.parts.drain((job) => job.fail("down"));
     t.equal(await s.parts.retryAll(), 0);
   },
@@ -195,7 +254,7 @@ export const STRICT_CASES: Cases = {
     await s.queue.send(null, { id: "a" });
     for (const round of [1, 2, 3]) {
       if (round === 3) await s.remote.retry("a");
-      await s.queue.drain(order);
+      await s.queue.drain(byOldRules(order));
       await s.parts.drain((job) => job.fail("down"));
       await s.queue.drain(order);
     }

@@ -7,7 +7,7 @@ import { retry } from "../../../../runtime/jobs/inspection.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { headKey, teardownKey } from "../../../../runtime/jobs/sagas/layout.js";
 import { takeTickets } from "../../../../runtime/jobs/tickets.js";
-import { takeWarning } from "../warnings.js";
+import { byOldRules } from "./old-rules.js";
 import { type Cases, HOUR_MS, type Scene, SKIP } from "./scene.js";
 
 type Handler = (job: Job) => unknown;
@@ -143,10 +143,11 @@ export const TREE_CASES: Cases = {
   },
 
   async "a dead-lettered child can be retried only as long as its root can"(t, s) {
-    const root = async (job: Job) => {
+    // A strict root could still begin a fallback, so it would refuse the first retry too.
+    const root = byOldRules(async (job: Job) => {
       await job.step("charge", () => 1, s.undo());
       await job.child("middle", s.parts, null);
-    };
+    });
     const middle = (job: Job) => job.child("leaf", s.leaves, null);
     await s.queue.send(null, { id: "a" });
     await s.queue.drain(root);
@@ -254,11 +255,56 @@ export const TREE_CASES: Cases = {
     t.match(await s.get("uncaught"), { compensation: "done", steps: Array(2).fill({ undo: { state: "done" } }) });
   },
 
-  async "a success that drops the undo of a timed-out call is logged"(t, s) {
-    const hang = () => new Promise(() => undefined);
+  async "a success compensates the calls that have stored no value, after their deadlines"(t, s) {
+    const keys: string[] = [];
+    const hang = ({ key }: { key: string }) => new Promise(() => keys.push(key));
+    const data = "x".repeat(5000);
     await s.queue.send(null, { id: "a" });
-    await s.queue.drain((job) => job.call("card", hang, { ...s.undo(), deadlineMs: 1 }).catch(() => "wallet"));
-    t.match(await takeWarning(`job a of queue ${s.name} has succeeded`), /"card" has timed out.*undoIfFailed/);
-    t.same(await s.undos.counts().then(({ waiting }) => waiting), 0);
+    await s.queue.drain(async (job) => {
+      await job
+        .call("card", hang, { ...s.undo(data), deadlineMs: 100 })
+        .catch(() => job.call("wallet", () => 1, s.undo()));
+      await job.transaction(() => 1);
+    });
+    const [card, wallet] = (await s.get()).steps ?? [];
+    t.match([card?.undo, wallet?.undo], [{ state: "waiting" }, { state: "dropped" }]);
+    t.equal((await s.undos.get(card?.undo?.id ?? ""))?.dueAt, card?.until);
+    await s.undos.runAll();
+    t.match(await s.undone(), { length: 1, 0: { step: "card", key: keys[0], id: "a", data } });
+  },
+
+  async "a call that succeeds in a later attempt is not compensated"(t, s) {
+    await s.queue.send(null, { id: "a" });
+    const card = (job: Job) => job.call("card", () => job.attempt > 1 || Promise.reject(new Error("503")), s.undo());
+    await s.queue.drain(card, { skipDelays: true });
+    t.same([(await s.get()).state, await s.undone()], ["done", []]);
+  },
+
+  async "each failed call before a pivot is compensated once, however the saga ends"(t, s) {
+    for (const [end, count] of [
+      ["return", 15],
+      ["cancel", 1],
+      ["fail", 1],
+      ["fail", 3],
+    ] as const) {
+      const names = Array.from({ length: count }, (_, n) => `card ${n}`);
+      const id = `${end}-${count}`;
+      await s.queue.send(null, { id });
+      const order = async (job: Job): Promise<void> => {
+        await Promise.allSettled(names.map((name) => job.call(name, () => Promise.reject(new Error("503")), s.undo())));
+        await job.call("wallet", () => 1, s.undo());
+        await job.step("ship", () => 1, { pivot: true });
+        await job.step("points", () => 1, s.undo());
+        if (end !== "return") job[end]("no");
+      };
+      const settle = async (): Promise<string[]> => {
+        await s.queue.drain(order);
+        return s.undoneSteps();
+      };
+      const undone = [...(await settle()), ...(await settle())];
+      t.same(undone.sort(), [...names, ...(end === "return" ? [] : ["points"])].sort(), end);
+      await s.queue.remove(id);
+      t.same(await settle(), []);
+    }
   },
 };
