@@ -32,7 +32,9 @@ async function playSaga(s: Scene): Promise<void> {
   await s.expectJob(ID, { state: "waiting", waitingFor: [{ kind: "wait", name: "review" }] });
   await notify(s);
   await s.call((queue) => queue.drain(handler));
-  if (answers[0] !== OWN_ERROR) s.expect("the step that throws", answers[0], refusal ?? OWN_ERROR);
+  // A handler gets the stored copy of a step's error.
+  const copy = `threw ${s.error}`;
+  if (answers[0] !== copy) s.expect("the step that throws", answers[0], refusal ?? copy);
   for (const answer of answers.slice(1)) s.expect("the step", answer, refusal ? /^threw/ : "returned");
   await s.expectRows(refusal ? undefined : "step");
   const undone: unknown[] = [];

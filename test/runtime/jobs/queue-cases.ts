@@ -50,9 +50,9 @@ export const QUEUE_CASES: Record<string, Case> = {
     circular.self = circular;
     const results = { plain: { sum: 3 }, bytes: new Uint8Array([1]), null: null, none: undefined, circular };
     for (const id of Object.keys(results)) await queue.send(null, { id });
-    const waiting = Promise.all(Object.keys(results).map((id) => queue.result(id)));
+    const waiting = Promise.all(Object.keys(results).map((id) => queue.result(id).catch(({ code }) => code)));
     await using _ = remote.work(({ id }) => results[id as keyof typeof results]);
-    t.strictSame(await waiting, [{ sum: 3 }, new Uint8Array([1]), null, undefined, undefined]);
+    t.strictSame(await waiting, [{ sum: 3 }, new Uint8Array([1]), null, undefined, "invalid"]);
     t.match(await queue.get("plain"), {
       state: "done",
       attempt: 1,

@@ -6,6 +6,7 @@ import { library as current, generous, type Library } from "../../../fixture.js"
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
+import { byOldRules } from "./old-rules.js";
 import "../warnings.js";
 
 type Job = ayes.Job<string>;
@@ -111,7 +112,12 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
     const [old, app] = apps;
     const roots = app.queue("roots");
     const ids = ["catch", "settled", "undone"].flatMap((shape) => [0, 1, 2, 3].map((n) => `${shape}-${n}`));
-    for (const one of apps) for (const queue of QUEUES) one.work(queue, shop[queue], { ...WORK, concurrency: 2 });
+    // The retries below rely on the old rules. The orders that the new worker begins are strict.
+    const handlers = {
+      ...shop,
+      roots: (job: Job) => (job.id.startsWith("undone") ? shop.roots : byOldRules(shop.roots))(job),
+    };
+    for (const one of apps) for (const queue of QUEUES) one.work(queue, handlers[queue], { ...WORK, concurrency: 2 });
     for (const [n, id] of ids.entries()) await apps[n % 2]?.queue("roots").send("", { id });
     await until("the outage has failed the imports", async () => (await roots.counts()).failed === 8);
     shop.isDown = false;
