@@ -56,12 +56,12 @@ t.test("the store's close has a deadline too, and ends the wait for results", as
   const app = await open({ data, replicas: 1, aborts: "throw" });
   const started = deferred();
   const id = await app.queue("mails").send(1);
-  const result = app.queue("mails").result(id);
+  const refusal = t.rejects(app.queue("mails").result(id), { code: "closed" });
   app.work("mails", () => new Promise(() => started.resolve()));
   await started.promise;
   const unlimited = app.close("SIGTERM" as never);
   await Promise.all([app.close({ deadlineMs: 0 }), unlimited]);
-  await t.rejects(result, { code: "closed" });
+  await refusal;
   await using again = await open({ data });
   t.match(await again.queue("mails").get(id), { state: "waiting", attempt: 0 });
 });

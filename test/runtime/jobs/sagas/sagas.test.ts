@@ -47,7 +47,9 @@ t.test("mistakes and limits", async (t) => {
         [queue.notify("a", ""), /name of an event/],
         [queue.notify("a", "h", 1, { transaction: {} }), /join/],
       ];
-      for (const [call, message] of refused) await t.rejects(call, { code: "invalid", message }, String(message));
+      await Promise.all(
+        refused.map(([call, message]) => t.rejects(call, { code: "invalid", message }, String(message))),
+      );
       await job.call("changes", none);
       throw new Error("deploy");
     },
