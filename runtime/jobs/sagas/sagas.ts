@@ -279,14 +279,14 @@ async function apply(sagas: SagaTransitions, change: JobChange): Promise<JobChan
     );
     return waits ? change : { ...change, delayMs: 0 };
   }
-  if (change.kind === "failed" && !change.cancels) await sagas.fail(change.job, known?.failures());
+  if (change.kind === "failed" && !change.cancels) await sagas.fail(change.job, known?.failures(), change.error);
   else if (change.kind === "done") {
     await sagas.advance(change.job, "done");
     await sagas.succeed(change.job, change.keepMs, known?.stored());
   } else if (change.kind === "cancel" || change.kind === "failed") {
     const job = change.kind === "cancel" ? change : change.job;
     await sagas.advance(job, "cancelled");
-    await sagas.cancel(job, change.keepMs, change.kind === "cancel" && change.freesId);
+    await sagas.cancel(job, change.keepMs, change.kind === "cancel" && change.isRemoval);
   }
   return change;
 }
