@@ -6,7 +6,7 @@ import { Importer, type Target } from "../../../cli/commands/import/importer.js"
 import { objectsIn } from "../../../cli/commands/import/objects.js";
 import { type ReturningStore, sqlite } from "../../../runtime/client.js";
 import { join, open } from "../../fixture.js";
-import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
+import { installDriver, NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
@@ -90,6 +90,7 @@ t.test("an interrupted import is finished, although some of its jobs have run", 
 
 t.test("a job table gets each job once, and a cancellation frees an imported id", { skip: NO_SQLITE }, async (t) => {
   writeFileSync(`${folder}/old.jsonl`, exported);
+  installDriver(folder);
   const run = () => runAyes(folder, ["import", "old.jsonl", "--url", `sqlite:${folder}/app.db`]);
   t.match(await run(), { code: 0 });
   await using app = (await join({ db: sqlite(() => openSqlite(`${folder}/app.db`)) })) as ReturningStore;

@@ -71,14 +71,18 @@ async function checkBranch(t: Test, database: Database): Promise<void> {
     await t.rejects(scene.uploads.keep(old, { transaction }), NOT_KEPT);
   });
   t.equal(ended.outcome, "committed");
-  const halfUndone = app.transaction(async (transaction) => {
+  const bothUndone = await app.transaction(async (transaction) => {
     const db = await transaction.join("db");
     await db.query("savepoint attempt");
     transaction.put("picture", undone);
     await scene.uploads.keep(undone, { transaction });
     await db.query("rollback to savepoint attempt");
   });
-  await t.rejects(halfUndone, { code: "invalid", message: /savepoint/ }, "the key would stay without its file");
+  t.match(
+    [bothUndone, await app.get("picture")],
+    [{ outcome: "committed" }, { value: undefined }],
+    "the key goes with its file",
+  );
   release();
   await writing;
   t.same(await scene.survivors(), [old, key].sort());
