@@ -1,3 +1,5 @@
+/** Collections: ids in place of keys, and values of one type, which a schema can check. */
+
 import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type {
   AnyCollection,

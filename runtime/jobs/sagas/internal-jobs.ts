@@ -7,10 +7,10 @@ import type { Claim, ClaimedJob, JobStore, KeyAccess } from "../job-store.js";
 import { DEFAULT_POLICY, failureOf } from "../policy.js";
 import type { JobReports } from "../reports.js";
 import type { Events } from "./events.js";
+import { type Expiry, expireAll } from "./expiry.js";
 import { internalKindOf, type JobEvent, type JobName } from "./layout.js";
 import { type Orphans, orphansIn } from "./old-sagas.js";
 import type { Sagas } from "./sagas.js";
-import { type Expiry, expireAll } from "./transitions.js";
 
 const CONCURRENCY = 8;
 

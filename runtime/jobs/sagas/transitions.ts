@@ -5,10 +5,10 @@
 
 import { encodeValue } from "../../encoding/values.js";
 import { withTransaction } from "../commits/origin.js";
-import { draftOf } from "../job-draft.js";
 import type { ClaimedJob, JobChange, JobTransaction, KeyAccess } from "../job-store.js";
-import { commit, inBatches, scannerOf } from "../key-requests.js";
+import { scannerOf } from "../key-requests.js";
 import { noteInParent, openRowOf } from "./children.js";
+import { expireSteps, keepFor, UNDOS_PER_COMMIT } from "./expiry.js";
 import { repairOf, type SeenFailures } from "./failures.js";
 import { deleteInbox, earlyKey, Inbox, leavesEarlyEvents } from "./inbox.js";
 import {
@@ -34,19 +34,14 @@ import {
   stepUndoneBy,
   type Teardown,
   teardownKey,
-  undoAlone,
   undoJob,
 } from "./layout.js";
 
 /** So many steps fit into a commit of etcd next to the application's own writes. An internal job expires the steps of a longer saga. */
 const STEPS_PER_COMMIT = 12;
-const UNDOS_PER_COMMIT = 2;
-const EXPIRED_PER_COMMIT = 250;
 
 export const ALREADY_ENDED = "the compensation of this job has begun, so it cannot run again. Send a new job instead";
 
-/** `id` is that of the saga's job. Without `keepMs`, the job is a dead letter, whose steps stay. */
-export type Expiry = { id: string; run: string; keepMs: number | undefined };
 type NewestFirst = Iterable<StepRow> | AsyncIterable<StepRow>;
 type Writer = Pick<JobTransaction, "get" | "read" | "scan" | "put" | "del" | "abort" | "snapshot">;
 type Saga = JobName & Pick<Head, "run" | "sentAt">;
@@ -364,55 +359,4 @@ async function nextToUndo(steps: NewestFirst): Promise<StepRow | undefined> {
     if (row.pivot) break;
   }
   return undefined;
-}
-
-/** The work of the internal job. It can be repeated. */
-export async function expireAll(keys: KeyAccess, queue: string, expiry: Expiry): Promise<void> {
-  const steps = await readSteps(keys, expiry.run);
-  const expire = (some: readonly StepRow[]): Promise<void> =>
-    commit(keys, async (t) => {
-      for (const change of await expireSteps(t, queue, expiry, some)) draftOf(t).add(change);
-    });
-  await inBatches(steps.filter(owesUndo), UNDOS_PER_COMMIT, expire);
-  await inBatches(
-    steps.filter((row) => !owesUndo(row)),
-    EXPIRED_PER_COMMIT,
-    expire,
-  );
-}
-
-/** Resolves with the compensations to send. */
-async function expireSteps(
-  t: Writer,
-  queue: string,
-  { id, run, keepMs }: Expiry,
-  steps: readonly StepRow[],
-): Promise<JobChange[]> {
-  const changes: JobChange[] = [];
-  for (const step of steps) {
-    const name = { run, order: step.order };
-    // The commit checks this read, so the compensation is sent once.
-    let row = owesUndo(step) ? (await t.get<StepRow>(stepKey(name))).value : step;
-    if (!row) continue;
-    if (owesUndo(row)) {
-      const data = encodeValue((await readPart(t, partKey(name, "undo"), row.undo?.data)) ?? null);
-      const sent = undoAlone(t, { queue, id, run }, row, data);
-      changes.push({ kind: "send", job: sent.job });
-      row = sent.row;
-    } else if (keepMs === undefined) continue;
-    expireStep(t, name, row, keepMs);
-  }
-  return changes;
-}
-
-/** Large values are deleted at once, because only a replay or a compensation reads them. */
-function expireStep(t: Writer, name: StepName, row: StepRow, keepMs: number | undefined): void {
-  keepFor(t, stepKey(name), { ...row, child: row.child && { ...row.child, isClosed: true } }, keepMs);
-  if (row.value === true || row.child) t.del(partKey(name, "value"));
-  if (row.undo?.data === true) t.del(partKey(name, "undo"));
-}
-
-function keepFor(t: Pick<Writer, "put" | "del">, key: string, value: Head | StepRow, keepMs: number | undefined): void {
-  if (keepMs === 0) t.del(key);
-  else t.put(key, value, keepMs === undefined ? {} : { ttlMs: keepMs });
 }

@@ -33,32 +33,10 @@ export function acceptLinks(
   traffic: Pick<HttpTraffic, "answered">,
   { certificate, users, onLine }: Machines,
 ): ReadonlySet<ServedLink> {
-  const links = new Set<ServedLink>();
-  const latestByClient = new Map<unknown, ServedLink>();
+  const { links, accept } = openLinks();
   const refuse = (incoming: IncomingMessage, socket: Duplex, answer: Answer) => {
     traffic.answered(incoming, answer.status);
     answerRaw(socket, answer);
-  };
-  const accept = (
-    incoming: IncomingMessage,
-    socket: Duplex,
-    head: Buffer,
-    { name, delayMs, authenticator, views }: ServedCluster,
-  ) => {
-    const client = authenticator.authenticate(incoming);
-    const { grant } = client;
-    // VOTE10. A client has given up its earlier connection, although this end may not have noticed.
-    const secret = incoming.headers[CLIENT_HEADER];
-    latestByClient.get(secret)?.cut();
-    const link = new ServedLink(socket, head, views.of(grant).cluster, { name, delayMs, grant });
-    const forget = authenticator.endWithCredential(client, () => socket.destroy());
-    links.add(link);
-    if (secret) latestByClient.set(secret, link);
-    socket.once("close", () => {
-      links.delete(link);
-      if (latestByClient.get(secret) === link) latestByClient.delete(secret);
-      forget();
-    });
   };
   const admitLine = async (incoming: IncomingMessage, head: Buffer, take: OnLine): Promise<void> => {
     const { socket } = incoming;
@@ -88,6 +66,30 @@ export function acceptLinks(
     admitting.catch((error: unknown) => refuse(incoming, socket, answerToError(errorForClient(error))));
   });
   return links;
+}
+
+type Accept = (incoming: IncomingMessage, socket: Duplex, head: Buffer, cluster: ServedCluster) => void;
+
+function openLinks(): { links: ReadonlySet<ServedLink>; accept: Accept } {
+  const links = new Set<ServedLink>();
+  const latestByClient = new Map<unknown, ServedLink>();
+  const accept: Accept = (incoming, socket, head, { name, delayMs, authenticator, views }) => {
+    const client = authenticator.authenticate(incoming);
+    const { grant } = client;
+    // VOTE10. A client has given up its earlier connection, although this end may not have noticed.
+    const secret = incoming.headers[CLIENT_HEADER];
+    latestByClient.get(secret)?.cut();
+    const link = new ServedLink(socket, head, views.of(grant).cluster, { name, delayMs, grant });
+    const forget = authenticator.endWithCredential(client, () => socket.destroy());
+    links.add(link);
+    if (secret) latestByClient.set(secret, link);
+    socket.once("close", () => {
+      links.delete(link);
+      if (latestByClient.get(secret) === link) latestByClient.delete(secret);
+      forget();
+    });
+  };
+  return { links, accept };
 }
 
 function acceptLine(socket: Socket, head: Buffer, certificate: Certificate | undefined, onLine: OnLine): void {
