@@ -94,6 +94,9 @@ export const defaultDeadlines = {
   join: returning<Join>(product.join, 1),
 };
 
+/** Tests of the defaults use these functions, which add no option. */
+export const withDefaults = { open: product.open, connect: product.connect, join: product.join };
+
 export const library: Library = { ...product, ...defaultDeadlines };
 
 export const open = generous(returning<Open>(product.open, 0));

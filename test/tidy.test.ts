@@ -125,6 +125,7 @@ const entries = new Set([
   "runtime/engines/cluster/examiner/examiner-entry.ts",
   "test/package/types/payloads.ts",
   "test/package/types/generic.ts",
+  "test/package/types/defaults.ts",
   "test/fuzz/fuzz.ts",
   "test/full-disk/run.ts",
   "test/formats/make.ts",

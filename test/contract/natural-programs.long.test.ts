@@ -9,7 +9,8 @@ import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { Random } from "../../cli/prove/simulation/random.js";
 import { poll } from "../../cli/terminal/polling.js";
-import { AyesError, connect, join, mysql, open, postgres, type Store, sqlite } from "../../runtime/client.js";
+import { AyesError, mysql, postgres, type Store, sqlite } from "../../runtime/client.js";
+import { withDefaults } from "../fixture.js";
 import { rounds, seed } from "../sample.js";
 import { FaultProxy } from "../servers/fault-proxy.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
@@ -125,10 +126,10 @@ function outcomeOf(error: unknown): string {
 }
 
 function openAt(t: Test, url: string): Promise<Store> {
-  if (!/^(postgres|mysql):/.test(url)) return connect(url);
+  if (!/^(postgres|mysql):/.test(url)) return withDefaults.connect(url);
   const pool = url.startsWith("mysql") ? createPool(url) : new Pool({ connectionString: url }).on("error", () => {});
   t.teardown(() => pool.end());
-  return join({ db: pool instanceof Pool ? postgres(pool) : mysql(pool) });
+  return withDefaults.join({ db: pool instanceof Pool ? postgres(pool) : mysql(pool) });
 }
 
 for (const [name, { skip, start }] of Object.entries(ENGINES)) {
@@ -147,7 +148,7 @@ for (const [name, { skip, start }] of Object.entries(ENGINES)) {
 }
 
 t.test("an embedded cluster, with crashes", async (t) => {
-  await using app = await open({ temporary: true, replicas: 2, chaos: true });
+  await using app = await withDefaults.open({ temporary: true, replicas: 2, chaos: true });
   const fault = async (random: Random): Promise<void> => {
     const node = random.pick(["c1", "n1", "n2"]);
     await app.crash(node, { restart: false });
@@ -159,8 +160,8 @@ t.test("an embedded cluster, with crashes", async (t) => {
 
 t.test("SQLite, with another writer that holds the lock", { skip: NO_SQLITE }, async (t) => {
   const file = joinPath(temporaryFolder(t), "shop.db");
-  await using app = await join({ db: sqlite(() => openSqlite(file)) });
-  await using other = await join({ db: sqlite(() => openSqlite(file)) });
+  await using app = await withDefaults.join({ db: sqlite(() => openSqlite(file)) });
+  await using other = await withDefaults.join({ db: sqlite(() => openSqlite(file)) });
   const fault = (random: Random): Promise<void> =>
     other.transaction(async (t) => {
       await t.join("db");

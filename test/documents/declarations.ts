@@ -18,11 +18,8 @@ export function membersOf(name: string): string[] {
   const declared = new RegExp(`^export (?:declare )?(?:type|interface|class) ${name}\\b([^{;]*)\\{\\n(.*?)^\\}`, "ms");
   const [, head = "", body] = declarations.match(declared) ?? [];
   if (body === undefined) throw new Error(`there is no declaration of ${name}`);
-  const [, parents = ""] = head.match(/extends (.*)/) ?? [];
-  const inherited = parents
-    .replaceAll(/<(?:[^<>]|<[^<>]*>)*>/g, "")
-    .split(",")
-    .map((parent) => parent.trim());
+  const [, parents = ""] = head.replaceAll(/<(?:[^<>]|<[^<>]*>)*>/g, "").match(/extends (.*)/) ?? [];
+  const inherited = parents.split(",").map((parent) => parent.trim());
   const own = [...body.matchAll(/^ {4}(?:readonly |get )*(?!constructor\b)(\w+)\??[(<:]/gm)];
   const others = inherited.filter((parent) => parent && !/^(AsyncDisposable|Error)$/.test(parent)).flatMap(membersOf);
   // A call with overloads is declared more than once.

@@ -127,7 +127,7 @@ t.test("the commands: a stopped folder, a backup, another folder", async (t) => 
   ]);
   t.match(lined.out.toString(), /^\{"export".*\n\{"end":\{"keys":5,"files":3\}\}\n$/s);
   t.equal(table.out.toString(), "\ufeffkey,value\nstock/1,3\n");
-  t.match([table.code, table.err], [0, /1 value without fields\. .*--key '\{key\}' --types value:number$/ms]);
+  t.match([table.code, table.err], [0, /1 value without fields\. .*export without --csv\n$/]);
   t.match([nothing.code, nothing.out.length, nothing.err], [1, 0, /no key starts with none/]);
   t.equal(compacted.out.toString().trim().split("\n").length, 3);
   t.match((await shell.run(["compact", "restored"])).err, /^$/, "a script gets no remark");

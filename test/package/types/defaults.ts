@@ -1,13 +1,7 @@
 /** The types of an application that passes no options. This code never runs. */
 
-import {
-  type Cluster,
-  type Collection,
-  type Operation,
-  open,
-  type Queue,
-  type Store,
-} from "../../../runtime/client.js";
+import type { Cluster, Collection, Operation, Queue, Store } from "../../../runtime/client.js";
+import { withDefaults as ayes } from "../../fixture.js";
 
 interface User {
   name: string;
@@ -16,7 +10,7 @@ interface User {
 declare const user: User;
 
 export async function withDefaults(): Promise<unknown[]> {
-  const app: Cluster = await open();
+  const app: Cluster = await ayes.open();
   const store: Store = app;
   const users: Collection<User> = store.collection<User>("users");
   const mails: Queue<User> = store.queue<User>("mails");
@@ -49,6 +43,6 @@ export async function withDefaults(): Promise<unknown[]> {
   ];
   for await (const { changes } of app.watch<User>()) read.push(changes[0]?.value);
   // @ts-expect-error: a store that returns its aborts is no store of the default
-  const returning: Store = await open({ aborts: "return" });
+  const returning: Store = await ayes.open({ aborts: "return" });
   return [outcome, values, read, returning];
 }

@@ -4,14 +4,14 @@ import { EventEmitter } from "node:events";
 import { statSync } from "node:fs";
 import { Readable } from "node:stream";
 import { compileFunction } from "node:vm";
-import { open } from "../../../runtime/client.js";
+import { withDefaults } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
 
 /** These programs are JavaScript, where no compiler finds the mistake. */
 type Untyped = ReturnType<typeof JSON.parse>;
 
 // The fixture's wrappers would hide who has made a call.
-const app: Untyped = await open({ temporary: true, replicas: 1 });
+const app: Untyped = await withDefaults.open({ temporary: true, replicas: 1 });
 t.teardown(() => app.close());
 const sessions = app.collection("sessions");
 const IDS = ["ann/1", "bob/1", "cy/1"];
@@ -153,7 +153,7 @@ t.test("a call can be passed as a listener, to then or to a library", async (t) 
     refusal("queue.pause()"),
     "the application has written this argument",
   );
-  const other: Untyped = await open({ temporary: true, replicas: 1 });
+  const other: Untyped = await withDefaults.open({ temporary: true, replicas: 1 });
   for (const { close } of [other.work("prints", () => undefined), other]) {
     await t.rejects(close({ deadline: 5 }), refusal("did you mean deadlineMs?"));
     await t.rejects(library(close, { deadlineMs: -1 }), { code: "invalid" }, "a library can pass a deadline");
