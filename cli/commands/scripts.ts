@@ -27,6 +27,8 @@ export async function runSources(link: Link, { texts, files }: Sources, flags: S
   const session = new Session(link, fileReader(stdin), new Bodies(stdin), confirm);
   const runner = new Runner(session, printer, { isInteractive: isInteractive(), confirm: stdin && confirm });
   const keepGoing = flags.continue === true;
+  const isOneStatement = files.length === 0 && /^(?!-$)[^;\n]*$/.test(texts.join(";"));
+  if (!isOneStatement) process.stdout.prependListener("error", failIfUnread);
   let worst: number = EXIT.done;
   if (texts.length > 0)
     worst = await runLines(linesOf(texts), runner, printer, { keepGoing, hasSequel: files.length > 0 });
@@ -41,6 +43,15 @@ export async function runSources(link: Link, { texts, files }: Sources, flags: S
     worst = Math.max(worst, await running.catch((error: unknown) => cannotRead(file, error)));
   }
   return worst;
+}
+
+/** A closed pipe ends every command. For a script that is no success, because its later statements do not run. */
+function failIfUnread({ code }: NodeJS.ErrnoException): void {
+  if (code !== "EPIPE") return;
+  process.stderr.write(
+    "error: the reader of the output has gone, so the script was stopped. Check what it has written\n",
+  );
+  process.exit(EXIT.unknown);
 }
 
 async function* linesOf(texts: readonly string[]): AsyncIterable<string | Uint8Array> {

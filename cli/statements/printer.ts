@@ -136,6 +136,7 @@ export function shellPrinter(flags: Parameters<typeof viewOf>[1]): Printer {
 }
 
 function isCutOff(reply: Reply): boolean {
+  if ("sequel" in reply) return false;
   return reply.kind === "scan" ? reply.page.next !== undefined : "more" in reply && reply.more;
 }
 

@@ -36,7 +36,7 @@ const WRITES: readonly string[] = ["step", "steps", "tx", "race", "commit"] sati
 const GRACE_MS = 500;
 const FAILED = "(the open transaction has failed, and will write nothing. End it with `rollback` or `commit`)";
 /** Finds the first words of the statements in a text that cannot be parsed. */
-const FIRST_WORDS = /(?:^|[;\n])\s*(?:ayes>?\s+)?(start\s+transaction|[a-z]+)/gi;
+const FIRST_WORDS = /(?:^|[;\n])\s*(?:ayes>?\s+)?\\?(?:tx[ \t]+(?=begin))?([a-z]+)([ \t]+transaction\b)?/g;
 
 type RunnerOptions = {
   /** The prompt itself reports a lost connection. */
@@ -99,7 +99,9 @@ export class Runner {
     if (/^\s*dashboard[\s;]*$/i.test(typed.text) && url.startsWith("http"))
       this.#printer.fail(new Problem(`the dashboard is a web page. Open ${redactUrls(url)} in a browser`));
     else this.#printer.fail(failure, typed);
-    const words = [...typed.text.matchAll(FIRST_WORDS)].map(([, word = ""]) => word.toLowerCase());
+    const words = [...typed.text.toLowerCase().matchAll(FIRST_WORDS)].map(([, word = "", noun]) =>
+      noun && edits(word, "start") <= 2 && word !== "abort" ? "begin" : word,
+    );
     const last = words.findLast((word) => meansBegin(word) || ["commit", "rollback", "abort"].includes(word));
     this.session.skip(last !== undefined && meansBegin(last));
     this.#announceFailure();
@@ -294,5 +296,5 @@ export class Runner {
 
 /** Includes misspellings and the words of SQL and Redis, because the writes that follow a failed `begin` must not run one by one. */
 function meansBegin(word: string): boolean {
-  return edits(word, "begin") <= 2 || /^(multi$|start\s)/.test(word);
+  return edits(word, "begin") <= 2 || word === "multi";
 }

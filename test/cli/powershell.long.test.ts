@@ -152,7 +152,7 @@ t.test("on Windows, @FILE takes a path with backslashes", async (t) => {
     }
   }
   t.match(JSON.stringify(parse("put a '@data\\price.json'")), /"literal":"@data\\\\price.json"/, "quoted text");
-  t.match(JSON.stringify(parse("put a @two\\ words")), /"literal":"@two words"/, "an escaped space");
+  t.match(JSON.stringify(parse("put a @two\\ words")), /"file":"two words"/, "an escaped space");
 });
 
 t.test("on other systems, such a word gets advice that reads the file", elsewhere, async (t) => {

@@ -263,3 +263,14 @@ t.test("a reader that stops reading is no error", async (t) => {
   child.stdout?.destroy();
   t.match(await ended(child), { code: 0, err: "" });
 });
+
+t.test("a script whose reader stops reading has failed, unless it is one statement", async (t) => {
+  for (const [text, code] of [
+    ["status", 0],
+    ["status; put late 1", 4],
+  ] as const) {
+    const child = start(["--data", "unread", "--replicas", "1", "--execute", text]);
+    child.stdout?.destroy();
+    t.match(await ended(child), { code }, text);
+  }
+});

@@ -221,7 +221,7 @@ export function valueIn(token: Token): ValueSource {
   if (token.kind === "comma") throw new Problem("a value is missing before the comma", token.start);
   if (token.kind === "json") return { literal: parseBrackets(token) };
   if (token.curly !== undefined) return { literal: token.text, respelled: token.curly };
-  if (!token.bare) return { literal: token.text };
+  if (!token.bare && !token.hasFileMark) return { literal: token.text };
   if (isPlainText(token)) return { literal: token.text };
   if (token.text.startsWith("@") && token.text.length > 1) return { file: token.text.slice(1) };
   const literal = bareValue(token);

@@ -17,6 +17,8 @@ export type Token = {
   bare: boolean;
   /** Has both plain characters and quotes or escapes, as a shell's completion writes the name of a file. */
   isPartlyQuoted?: boolean;
+  /** Begins with an `@` that is neither quoted nor escaped, although the word is not bare. */
+  hasFileMark?: boolean;
   /** Behind `--` in a shell: a word, also when it looks like an option. */
   behindOptions?: true;
   /** How it was typed, in the curly quotes that a chat makes of plain ones. */
@@ -253,7 +255,7 @@ class Scanner {
       text += piece ?? this.#text[this.#at++];
     }
     const token: Token = { kind: "word", text, bare, start, end: this.#at };
-    if (!bare) token.isPartlyQuoted = plainCharacters > 0;
+    if (!bare) Object.assign(token, { isPartlyQuoted: plainCharacters > 0, hasFileMark: this.#text[start] === "@" });
     if (isPathLike) token.backslashed = this.#text.slice(start, this.#at);
     if (hasApostrophe) token.apostrophized = this.#text.slice(start, this.#at);
     return token;

@@ -89,6 +89,8 @@ t.test("values: JSON, quoted text, files, and everything else as text", async (t
   t.same(valueIn("[1,2]"), { literal: [1, 2] });
   t.same(valueIn("@photo.jpg"), { file: "photo.jpg" });
   t.same(valueIn("'@photo.jpg'"), { literal: "@photo.jpg" });
+  for (const word of ["@my\\ photo.jpg", '@"my photo.jpg"']) t.same(valueIn(word), { file: "my photo.jpg" });
+  t.same(valueIn("\\@home"), { literal: "@home" });
   t.same(valueIn("@"), { literal: "@" });
   t.same(valueIn("9007199254740994"), { literal: 9007199254740994 }, "a double holds this one");
 });

@@ -1,6 +1,6 @@
 /** Apostrophes in names swallow no statements, and a word that looks like an option or a comment is not deleted in silence. */
 
-import { Readable, Writable } from "node:stream";
+import { PassThrough, Readable, Writable } from "node:stream";
 import { embedded } from "../../../cli/statements/link.js";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
 import { tokenize } from "../../../cli/statements/parsing/tokens.js";
@@ -104,7 +104,16 @@ t.test("a script deletes by a prefix only with --yes, and never by an empty one"
 });
 
 t.test("a transaction whose begin fails writes nothing", async (t) => {
-  for (const begin of ["begn", "bgein", "BEGIN --nonsense", "multi", "start transaction now"])
+  for (const begin of [
+    "begn",
+    "bgein",
+    "BEGIN --nonsense",
+    "multi",
+    "start transaction now",
+    "strat transaction",
+    "tx begin",
+    "\\begin",
+  ])
     t.same((await run(`${begin}\ndel a\ncommit\ndel b`)).keys, ["-p", "a"], begin);
   t.same((await run("gett a\ndel a")).keys, ["-p", "b"]);
 });
@@ -115,6 +124,10 @@ t.test("a pipe lists everything, and keys sees the open transaction", async (t) 
     await cluster.transact(keys.slice(at, at + 1000).map((key) => ({ op: "put", key, value: 1 })));
   t.equal(await said("keys many/"), `${keys.join("\n")}\n`);
   t.equal(await said("scan many/ --reverse"), `${keys.toReversed().join("\t1\n")}\t1\n`);
+  const json = new PassThrough().setEncoding("utf8");
+  const printer = new Printer({ ...PIPE, json: true }, new PassThrough().resume(), json);
+  await new Runner(new Session(embedded(cluster), fileReader(undefined)), printer).run({ text: "keys; scan" });
+  t.equal(json.read(), null, "no page warns of more results");
   t.match(await said("keys many/ --limit 1"), /^many\/10000\n\(more keys exist/);
   await cluster.clear({ prefix: "many/" });
   t.match(await said("begin; put many/1 1; keys many/; rollback"), /^many\/1$/m);
