@@ -21,6 +21,7 @@ import type {
   NodeId,
   Position,
   Stored,
+  TransactionStatus,
   TxnId,
   Why,
 } from "./transaction.js";
@@ -215,6 +216,13 @@ export type Outgoing = {
  * forgotten one (`expired`), or its id has no order and some such id was forgotten (`unsure`).
  */
 export type Memory = "unseen" | "expired" | "unsure";
+
+/** The status of a transaction of which a node has no record. */
+export function statusWithout(memory: Memory): TransactionStatus {
+  return memory === "unseen"
+    ? { state: "unseen" }
+    : { state: "expired", ...(memory === "expired" && { isKnown: true }) };
+}
 
 /** Whether to keep a state: not at all, for its duties, or as an outcome to ask for. */
 export type Stage = "blank" | "open" | "finished";

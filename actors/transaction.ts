@@ -158,8 +158,8 @@ export type TransactionStatus =
   | { state: "committed"; position?: Position }
   | { state: "aborted"; why: Why }
   | { state: "undecided" }
-  /** Forgotten: it may have committed or aborted. */
-  | { state: "expired" }
+  /** Forgotten: it may have committed or aborted. Without `isKnown`, the node cannot tell whether it has ever seen the id. */
+  | { state: "expired"; isKnown?: true }
   /** Never seen here, for certain. */
   | { state: "unseen" };
 

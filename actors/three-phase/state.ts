@@ -10,6 +10,7 @@ import {
   SILENCE,
   type Stage,
   say,
+  statusWithout,
 } from "../protocol.js";
 import type { Membership, ParticipantRecord, Precommitted } from "../record.js";
 import type {
@@ -190,7 +191,7 @@ export function statusOf({ phase, memory, position, why }: ProcessState): Transa
     case "aborted":
       return { state: "aborted", why: why ?? PRESUMED };
     case "blank":
-      return { state: memory === "unseen" ? "unseen" : "expired" };
+      return statusWithout(memory);
     default:
       return { state: "undecided" };
   }

@@ -2,7 +2,16 @@
 
 import { fingerprint } from "../data/hash.js";
 import type { Begin, Claim, Decide, Message } from "../message.js";
-import { type Env, type Memory, type Outgoing, type Output, type Stage, still, withClient } from "../protocol.js";
+import {
+  type Env,
+  type Memory,
+  type Outgoing,
+  type Output,
+  type Stage,
+  statusWithout,
+  still,
+  withClient,
+} from "../protocol.js";
 import type { CoordinatorRecord } from "../record.js";
 import type { Address, Millis, NodeId, Outcome, Position, TransactionStatus, TxnId, Why } from "../transaction.js";
 
@@ -171,7 +180,7 @@ export function report(state: CoordinatorState, { address, request }: Client, re
 export function statusOf({ phase, memory, position, why = PRESUMED }: CoordinatorState): TransactionStatus {
   if (phase === "committed") return { state: phase, ...(position > 0 && { position }) };
   if (phase === "aborted") return { state: phase, why };
-  if (phase === "blank") return { state: memory === "unseen" ? "unseen" : "expired" };
+  if (phase === "blank") return statusWithout(memory);
   return { state: "undecided" };
 }
 

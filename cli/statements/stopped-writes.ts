@@ -3,7 +3,7 @@
 import type { NodeStatus, Status } from "../../runtime/api/cluster/status.js";
 import { listed } from "../../runtime/support/text.js";
 
-/** `some` depends on the path of a write. `keyed` means the two-phase writes whose idempotency key selects this coordinator. */
+/** `some` depends on the path of a write. `keyed` means the two-phase writes whose own id selects this coordinator. */
 export type StoppedWrites = "all" | "two-phase" | "some" | "keyed" | "none";
 
 export function writesStoppedBy({ role, state, reason }: NodeStatus, status: Status): StoppedWrites {

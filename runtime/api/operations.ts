@@ -139,10 +139,12 @@ export type Result =
  * - `committed`, `aborted`: the final outcome.
  * - `undecided`: the transaction is in progress or in doubt. Ask again later.
  * - `expired`: the outcome is not kept, because the transaction is too old or wrote only to a database. Check the data.
+ *   With `wasUsed`, a cluster still knows that a transaction has had this id.
  * - `not-found`: the cluster has no record of this id.
  */
 export type OutcomeAnswer =
-  | { outcome: "committed" | "undecided" | "expired" | "not-found"; txn: string }
+  | { outcome: "committed" | "undecided" | "not-found"; txn: string }
+  | { outcome: "expired"; txn: string; wasUsed?: true }
   | { outcome: "aborted"; txn: string; why: Why };
 
 /** A transaction as a validator sees it, before the node votes. */

@@ -51,6 +51,10 @@ export class KeyedQueue {
     }
   }
 
+  has(key: string): boolean {
+    return this.#last.has(key);
+  }
+
   /** The keys that have unfinished writes. */
   keys(): Iterable<string> {
     return this.#last.keys();

@@ -8,6 +8,13 @@ export function hiddenKey(parts: readonly KeyPart[]): string {
   return HIDDEN_ROWS + encodeComposite(parts);
 }
 
+const RECORDS = ["id", "answer"].map((kind) => hiddenKey([kind]));
+
+/** Whether a key is an idempotency record (`engines/idempotency.ts`). */
+export function isRecordKey(key: unknown): boolean {
+  return typeof key === "string" && RECORDS.some((prefix) => key.startsWith(prefix));
+}
+
 /** The parts of a hidden key. */
 export function hiddenParts(key: string): readonly KeyPart[] {
   return decodeComposite(key.slice(HIDDEN_ROWS.length)) ?? [];

@@ -2,6 +2,7 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { OutcomeReport, Page, Values } from "../../actors/message.js";
+import { isTimeOrdered } from "../../actors/outcomes/forgotten-ids.js";
 import type { NodeId, Position, Stored, TransactionStatus, TxnId } from "../../actors/transaction.js";
 import { ERRORS } from "../api/error-codes.js";
 import { AyesError, type Why } from "../api/errors.js";
@@ -89,9 +90,12 @@ export function resultOf(
 }
 
 export function answerOf(txn: TxnId, standing: TransactionStatus): OutcomeAnswer {
-  if (standing.state === "aborted") {
-    if (standing.why.code === "expired") return { outcome: "expired", txn };
+  if (standing.state === "aborted" && standing.why.code !== "expired")
     return { outcome: "aborted", txn, why: shownWhy(standing.why) };
+  if (standing.state === "aborted" || standing.state === "expired") {
+    // A ULID expires by its age, whether it was used or not.
+    const wasUsed = (standing.state === "aborted" || standing.isKnown) && !isTimeOrdered(txn);
+    return { outcome: "expired", txn, ...(wasUsed && { wasUsed }) };
   }
   return { outcome: standing.state === "unseen" ? "not-found" : standing.state, txn };
 }

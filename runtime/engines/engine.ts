@@ -82,8 +82,6 @@ export type Capabilities = {
   sortsReverseScans?: boolean;
   /** Whether an aborted write can be sent again under the same id. */
   forgetsAborts?: boolean;
-  /** An idempotency key that is a ULID of this time or later has a record if it has committed. */
-  recordsKeysSince?: number;
   /** How long the coordinator was told to wait between the phases, for demonstrations. */
   commitDelayMs?: number;
 };

@@ -6,7 +6,7 @@
  *   functions. The record also says which of the three calls has written it, and for which key.
  * - `transact` stores a fingerprint of its request: SQL in a hidden key, and etcd in the entry of its decision. A cluster needs no
  *   such record, because its ledger keeps outcomes by transaction id (`actors/outcomes/ledger.ts`).
- * - A retry under the HTTP header `Idempotency-Key` stores the hidden key of SQL in every engine (`contention/keyed-writes.ts`).
+ * - A request with the HTTP header `Idempotency-Key` stores one of these two hidden keys in every engine (`contention/keyed-writes.ts`).
  */
 
 import { createHash } from "node:crypto";
@@ -21,24 +21,34 @@ import type { Engine } from "./engine.js";
 /** How long a record is kept at least. */
 export const RETENTION_MS = 24 * 60 * 60 * 1000;
 
-/**
- * Marks the options of a write whose `id` is the HTTP header `Idempotency-Key`. Such a key is opaque, and an abort does not use it up. A
- * symbol passes the checks of the options, and no client can send one.
- */
+/** The HTTP header `Idempotency-Key` of one client. */
+export type HeaderKey = {
+  key: string;
+  /** Covers the name of the client's token and the key. It is the id in the record of a transaction function. */
+  digest: string;
+  /** The id in the record of a write: the digest, or the key itself if the client has no token. */
+  writeId: string;
+  /** The fingerprint of a request that runs as `transaction`. */
+  call?: number;
+  /** Whether the checks follow from a read, so that a repetition has other ones. */
+  ignoresChecks?: boolean;
+};
+
+/** The option that holds a `HeaderKey`. A symbol passes the checks of the options, and no client can send one. */
 export const FROM_HEADER = Symbol("Idempotency-Key");
 
-export function isFromHeader(options: unknown): boolean {
-  return FROM_HEADER in Object(options);
+export function headerKeyIn(options: object | undefined): HeaderKey | undefined {
+  return (options as { [FROM_HEADER]?: HeaderKey } | undefined)?.[FROM_HEADER];
 }
 
 /** Marks the options of a write whose `id` Ayes may have generated, so that its caller needs no advice about that id. */
 export const GENERATED_ID = Symbol("generated id");
 
 /** A cluster and etcd answer every repetition of an aborted id with that abort, also when its cause has passed. */
-export function withIdAdvice<Answer extends Result | OutcomeAnswer>(result: Answer, exception = ""): Answer {
+export function withIdAdvice<Answer extends Result | OutcomeAnswer>(result: Answer): Answer {
   if (result.outcome !== "aborted" || ["id-reused", "repeated"].includes(result.why.code)) return result;
   const usual = (adviceAfterAbort(result.why) ?? "").replace(/^(it is safe to )?try again$/, "");
-  const next = sentences(usual, "a repeated id only returns its earlier outcome, so retry with a new id", exception);
+  const next = sentences(usual, "a repeated id only returns its earlier outcome, so retry with a new id");
   return { ...result, why: { ...inPastTense(result.why), next } };
 }
 

@@ -47,7 +47,7 @@ import { newId } from "../encoding/ids.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { missingCapability } from "../engines/engine.js";
-import type { FunctionCall } from "../engines/idempotency.js";
+import { type FunctionCall, headerKeyIn } from "../engines/idempotency.js";
 import { releasingJobs } from "../jobs/commits/removed-databases.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
@@ -236,7 +236,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     // The checks are left out, because a retry may build them from a new read. The first result is true of this key all the same.
     const call = (): FunctionCall => ({ deletion: fingerprint([{ op: "del", key }], []) });
     const how = { ...options, ...(retry === false && { maxAttempts: 1 }) };
-    const ended = await this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), work, how, call);
+    const ended = await this.#once(work, how, call);
     const { attempts: _, txn = newId(), ...result } = ended;
     if (result.outcome !== "committed") return { ...result, txn };
     const { value: existed, ...committed } = result;
@@ -346,6 +346,17 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   }
 
   transaction<T>(work: TransactionFunction<T>, options?: FunctionOptions): Promise<FunctionResult<T>> {
-    return this.#answers.run((once, how) => runFunction(this.#parts, once, how), work, options);
+    return this.#once(work, options, () => ({ call: headerKeyIn(options)?.call ?? 0 }));
+  }
+
+  #once<T>(
+    work: TransactionFunction<T>,
+    options: FunctionOptions | undefined,
+    call: () => FunctionCall,
+  ): Promise<FunctionResult<T>> {
+    const run = (guarded: TransactionFunction<T>, how?: FunctionOptions): Promise<FunctionResult<T>> =>
+      this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), guarded, how, call);
+    const header = headerKeyIn(options);
+    return header ? this.#keyed.transaction(header, work, options ?? {}, run) : run(work, options);
   }
 }

@@ -13,6 +13,7 @@ import { DEFAULT_DEADLINE_MS, LIMITS } from "../api/limits.js";
 import type { Check, DecisionOptions, Operation } from "../api/operations.js";
 import type { Signal } from "../api/signal.js";
 import { checkSignal } from "../async/abort-signals.js";
+import { isRecordKey } from "../encoding/hidden-keys.js";
 import { didYouMean } from "../encoding/text/nearest.js";
 import { shownSubject } from "../encoding/user-keys.js";
 import { encodeValue } from "../encoding/values.js";
@@ -75,7 +76,7 @@ export function checkTransaction(
 ): CheckedTransaction {
   const how = checkOptions(options);
   const total = new TransactionSize();
-  for (const check of how.checks) total.add(check);
+  for (const check of how.checks.slice(0, countedIn(how.checks))) total.add(check);
   return { operations: checkOperations(operations, contentOf, total), ...how };
 }
 
@@ -110,11 +111,10 @@ export function checkOperations(
   contentOf: ContentOf = NOTHING_STAGED,
   total: TransactionSize = new TransactionSize(),
 ): CoreOperation[] {
-  const list = requireList(operations, "operations", LIMITS.fileOperations);
-  requireList(
-    list.filter((operation) => !isFileOperation(Object(operation))),
-    "operations",
-  );
+  const list = requireList(operations, "operations", Number.POSITIVE_INFINITY);
+  const counted = countedIn(list);
+  requireCount(counted, "operations", LIMITS.fileOperations);
+  requireCount(counted - list.filter((operation) => isFileOperation(Object(operation))).length, "operations");
   const first = new Map<string, number>();
   const checked: CoreOperation[] = [];
   for (let index = 0; index < list.length; index += 1) {
@@ -125,7 +125,7 @@ export function checkOperations(
       throw new AyesError("invalid", detail, shownSubject(operation.key));
     }
     first.set(operation.key, index);
-    total.add(operation);
+    if (index < counted) total.add(operation);
     checked.push(operation);
   }
   return checked;
@@ -135,16 +135,24 @@ export function checkOperations(
 export function checkChecks(checks: unknown, name = "checks"): CoreCheck[] {
   if (checks === undefined) return [];
   const list = requireList(checks, name, Number.POSITIVE_INFINITY);
-  if (list.length > LIMITS.checks) {
+  const counted = countedIn(list);
+  if (counted > LIMITS.checks) {
     const limit = `the limit is ${LIMITS.checks}, not counting keys that were read with t.scan`;
-    throw new AyesError("too-large", `the transaction has ${list.length} checks or keys that it has read; ${limit}`);
+    throw new AyesError("too-large", `the transaction has ${counted} checks or keys that it has read; ${limit}`);
   }
   const total = new TransactionSize();
   return Array.from(list, (check, index) => {
     const checked = checkCheck(check, `${name}[${index}]`);
-    total.add(checked);
+    if (index < counted) total.add(checked);
     return checked;
   });
+}
+
+/** Ayes appends up to two entries for an idempotency record, which do not count towards the limits. */
+function countedIn(list: readonly unknown[]): number {
+  let counted = list.length;
+  while (counted > list.length - 2 && isRecordKey(Object(list[counted - 1]).key)) counted -= 1;
+  return counted;
 }
 
 function checkOperation(operation: unknown, name: string, contentOf: ContentOf): CoreOperation {

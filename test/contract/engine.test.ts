@@ -33,7 +33,7 @@ const OF_SQL: Kind["has"] = [
 
 const KINDS: Record<string, Kind> = {
   "an embedded cluster": {
-    has: [...OF_CLUSTERS, "folders", "recordsKeysSince"],
+    has: [...OF_CLUSTERS, "folders"],
     open: () => openCluster({ temporary: true, replicas: 2 }),
   },
   "a remote cluster": {

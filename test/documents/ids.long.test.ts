@@ -39,8 +39,6 @@ type Engine = {
   url?: string;
   /** Lets this much more time pass on the clock of the database. */
   age?(ms: number): Promise<unknown>;
-  /** The dashboard of a client cannot tell whether an old ULID is from before an upgrade. */
-  refusesOldUlids?: boolean;
 };
 
 /** A request that adds `amount` to the key with the name of its id. */
@@ -102,8 +100,7 @@ const ROWS: Record<string, Row> = {
   "For how long": {
     ageMs: ALMOST_A_DAY_MS,
     async begin(cell, id) {
-      const text = cell.text.startsWith("A write's limits apply") ? textIn("For how long", WRITE) : cell.text;
-      const said = saidIn({ ...cell, text });
+      const said = saidIn(cell);
       const first = await commit(cell, { id });
       return async (t) => {
         if (said.includes("outcomes")) return keepsLastOutcomes(t, cell, said, `${id}/latest`);
@@ -134,7 +131,7 @@ const ROWS: Record<string, Row> = {
     ageMs: TOO_LATE_MS,
     async begin(cell, plain) {
       const { engine, column } = cell;
-      const ulid = { id: idAt(now()), form: engine.refusesOldUlids && column === HEADER ? undefined : "ULID" };
+      const ulid = { id: idAt(now()), form: "ULID" };
       const ids = [{ id: plain, form: undefined }, ulid, { id: uuidAt(now()), form: "version 7 UUID" }];
       const committed: { id: string; said: string; first: Answer }[] = [];
       for (const { id, form } of ids)
@@ -266,10 +263,7 @@ function inServer(kind: Kind) {
 const ENGINES: Record<string, { start(t: Test): Promise<Engine>; skip?: string | false }> = {
   "a cluster": { start: inCluster },
   "a client of a cluster": {
-    start: async (t) => ({
-      ...withDashboard(t, await connect((await inCluster(t)).url), "cluster"),
-      refusesOldUlids: true,
-    }),
+    start: async (t) => withDashboard(t, await connect((await inCluster(t)).url), "cluster"),
   },
   PostgreSQL: inServer("PostgreSQL"),
   MariaDB: inServer("MariaDB"),
@@ -352,18 +346,3 @@ for (const [name, { start, skip = false }] of Object.entries(ENGINES)) {
     }
   });
 }
-
-t.test("a cluster remembers a key for a day if it is a ULID, or has committed after an abort", async (t) => {
-  const cell = cellOf(await inCluster(t), "For how long", HEADER);
-  const ulid = { id: idAt(now()) };
-  const first = await commit(cell, ulid);
-  t.match(await repeatAbort(cell, "retried"), { hasRun: true });
-  const retried: Payment = { id: "retried", checks: [{ key: "retried/allowed", is: "exists" }] };
-  await dropOutcomes(cell.engine.app);
-  for (const ageMs of [ALMOST_A_DAY_MS, DAY_MS + HOUR_MS]) {
-    setClockAhead(t, ageMs);
-    for (const payment of [ulid, retried]) {
-      t.match(await repeat(cell, first, payment), { hasRun: ageMs > DAY_MS, again: { status: 200 } }, payment.id);
-    }
-  }
-});

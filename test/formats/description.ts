@@ -16,7 +16,7 @@ const DECLARED: Readonly<Record<string, readonly [path: string, pattern: RegExp]
   "location of a data folder": ["runtime/engines/cluster/maintenance/location.ts", /const LOCATION_FILE = "(.+)"/g],
   "participant file": ["runtime/engines/cluster/machines/enrolment.ts", /format: (\d+)/g],
   "fields of a participant file": ["runtime/nodes/hosts/machine.ts", /^ {2}(\w+\??): .*;$/gm],
-  "start of idempotency records": ["runtime/engines/cluster/data-folder/keys-since.ts", /const FILE = "(.+)"/g],
+  "digest of an idempotency key": ["runtime/server/http/protocol/idempotency-key.ts", /const digest = (.+);/g],
   "lock files": ["runtime/engines/cluster/data-folder/lock-note.ts", /const (?:FILE|NOTE_COPY) = "(.+)"/g],
   "drafts of contents": ["storage/contents/contents.ts", /const (?:DRAFT|REPLACED) = "(.+)"/g],
   "token file": ["runtime/engines/cluster/data-folder/token-file.ts", /const FORMAT = (\d+)/g],

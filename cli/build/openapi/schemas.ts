@@ -152,7 +152,7 @@ export const IdempotencyKey = z.object({
     .string()
     .optional()
     .describe(
-      "At most one request with this key commits, and a retry is executed if none has. An `id` in the request wins. Quotes are optional.",
+      "At most one request of a token commits under this key, which is remembered for a day. A retry is executed if none has committed. An `id` in the request wins. Quotes are optional.",
     ),
 });
 export const ReadQuery = z.object({

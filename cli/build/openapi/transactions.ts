@@ -27,6 +27,7 @@ const Outcome = z
     outcome: z.enum(["committed", "aborted", "undecided", "expired"]),
     txn: Id,
     why: Why.optional(),
+    wasUsed: z.boolean().optional().describe("With `expired`: a transaction has had this id."),
   })
   .openapi("Outcome");
 const Transaction = z

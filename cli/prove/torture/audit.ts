@@ -74,7 +74,7 @@ function endsOf(log: readonly LogRecord[]): Map<string, End> {
 
 /** All names in a closed data folder without files. */
 const KNOWN =
-  /^(cluster\.json|epochs|in-sync|keys-since|opened-at|raised-\d+|(load|traces)(\.old)?|nodes(\/[cn]\d(\/(node\.json|mark|contents|staged|lmdb(\/(data|lock)\.mdb)?))?)?)$/;
+  /^(cluster\.json|epochs|in-sync|opened-at|raised-\d+|(load|traces)(\.old)?|nodes(\/[cn]\d(\/(node\.json|mark|contents|staged|lmdb(\/(data|lock)\.mdb)?))?)?)$/;
 
 /** Files and folders that do not belong in the data folder of a closed cluster. */
 export function strayFiles(data: string): string[] {

@@ -59,8 +59,6 @@ const OUTCOMES = {
   expired: { exit: EXIT.unknown, style: "yellow" },
 } as const satisfies Record<(OutcomeAnswer | Result)["outcome"], object>;
 
-const OF_HEADER = "if the id came from the header Idempotency-Key, repeat the request with the same key instead";
-
 export const TRANSACTION = {
   commands: {
     begin: {
@@ -179,7 +177,7 @@ export const TRANSACTION = {
     },
     outcome: {
       text: (view, { answer, prepared }) =>
-        isOpen(answer) ? openText(view, answer, prepared) : endingText(view, withIdAdvice(answer, OF_HEADER)),
+        isOpen(answer) ? openText(view, answer, prepared) : endingText(view, withIdAdvice(answer)),
       json: ({ answer }) => [answer],
       exit: ({ answer }) => OUTCOMES[answer.outcome].exit,
     },

@@ -16,7 +16,6 @@ import { compareWithCommit } from "../released-content.js";
 import { isBeingRepaired, Retries } from "../retries.js";
 import { adminOf } from "./admin.js";
 import { Assembly } from "./assembly.js";
-import { keysSince } from "./data-folder/keys-since.js";
 import { pausesMs } from "./machines/options.js";
 import { ISOLATED, mayBeOverruled } from "./machines/outdated-coordinator.js";
 import type { Parts } from "./parts.js";
@@ -57,7 +56,6 @@ export class EmbeddedEngine implements ClusterEngine {
       count: (...args) => this.#count(...args),
       listKeys: (...args) => this.#inner.sharing.keys(...args),
       commitDelayMs: pausesMs("3pc", parts.distance),
-      recordsKeysSince: keysSince(parts.folder, parts.isNew === true),
     };
   }
 

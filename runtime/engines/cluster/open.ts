@@ -1,6 +1,6 @@
 /** Opens a cluster: finds or makes its folder, locks it, and cleans up when that fails. */
 
-import { existsSync, mkdtempSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve as resolvePath } from "node:path";
 import { removeSync } from "../../../storage/system.js";
@@ -21,7 +21,6 @@ import {
   makeFolder,
   readShape,
   requireCurrent,
-  SHAPE_FILE,
   withVersion,
 } from "./data-folder/cluster-file.js";
 import { warnOf } from "./data-folder/folder-warnings.js";
@@ -72,7 +71,6 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
     if (isRebuilt) await adoptCluster(folder, { ...options, id }, certificates?.current);
     else await requireOneMoment(folder);
     warnOf(folder, options.log);
-    const isNew = !existsSync(join(folder, SHAPE_FILE));
     const shape = readShape(folder, { ...options, id });
     requireStartable(folder, shape, options);
     if (register) await prepareRegister(register, shape);
@@ -81,7 +79,7 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
     requireSafe(shape.protocol, distance);
     const sockets = options.hosts === "processes" ? await makeSocketFolder(folder) : "";
     if (sockets) cleanUp.unshift(() => removeSocketFolder(sockets));
-    const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, isRebuilt, isNew, options, cleanUp });
+    const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, isRebuilt, options, cleanUp });
     await cluster.start();
     trustCopy(folder);
     return cluster;

@@ -20,8 +20,6 @@ export type Parts = {
   distance?: Distance | undefined;
   /** Whether the folder has just adopted the cluster, so that the coordinator still needs a new log. */
   isRebuilt?: boolean;
-  /** Whether this start has created the cluster. */
-  isNew?: boolean;
   options: OpenOptions;
   cleanUp: (() => void)[];
 };

@@ -250,7 +250,8 @@ export class SqlKeys {
     const table = (await tables.make()) + CHANGES_TABLE;
     const query = tables.dialect.onPrimary(`select 1 as one from ${table} where txn = ${said} limit 1`);
     const isThere = values[0] ?? (await tables.ask(query))[0];
-    if (isThere) return { outcome: "committed", txn };
+    // A request with the header `Idempotency-Key` has written its record under another id.
+    if (isThere) return { outcome: "committed", txn: values[0]?.version ?? txn };
     const attempts = this.#unknown.get(txn)?.attempts;
     if (!attempts) return { outcome: "expired", txn };
     // The deciding database may differ from the one that holds the keys.

@@ -11,6 +11,7 @@ import { errorForClient } from "./incidents.js";
 import type { Pages } from "./pages.js";
 import { type Answer, answerToError, errorBody } from "./protocol/answers.js";
 import { ANY_NAME, type Names, refusalOf, refusalOfPage } from "./protocol/guard.js";
+import { noteToken } from "./protocol/idempotency-key.js";
 import { pathOf, type Request } from "./protocol/request.js";
 import { type HttpApp, mount, send } from "./route.js";
 import { sessionRoutes } from "./routes/session.js";
@@ -62,6 +63,7 @@ export function publicApp({ names, authenticator, isReady, chaos, offer, appFor,
   app.all("*", (request) => {
     const { incoming, outgoing } = request.env;
     const client = authenticator.authenticate(incoming);
+    if (client.token) noteToken(incoming, client.token.name);
     const forget = authenticator.endWithCredential(client, () => outgoing.destroy());
     outgoing.once("close", forget);
     return onBehalfOf(incoming.headers, () => appFor(client.grant).fetch(request.req.raw, request.env));

@@ -16,7 +16,7 @@ import { KeyedQueue, type Place } from "../../async/keyed-queue.js";
 import { newId } from "../../encoding/ids.js";
 import { shownSubject } from "../../encoding/user-keys.js";
 import type { Engine } from "../../engines/engine.js";
-import { GENERATED_ID, isFromHeader, withIdAdvice } from "../../engines/idempotency.js";
+import { GENERATED_ID, headerKeyIn, withIdAdvice } from "../../engines/idempotency.js";
 import { retryBackoffMs } from "../../engines/retries.js";
 import { tryOr } from "../../support/thrown-values.js";
 import { checkOptions } from "../../validation/transactions.js";
@@ -62,14 +62,15 @@ export class WriteOrder {
 
   /** `ownChecks` are added by a call such as `files.delete`. They do not make the write conditional. */
   transact(given: readonly Operation[], how?: TransactOptions, ownChecks: readonly Check[] = []): Promise<Result> {
-    if (!this.#keyed || !how || !isFromHeader(how)) return this.#advised(this.#transact(given, how, ownChecks), how);
-    return this.#keyed.run(given, how, (operations, options, checks) =>
+    const header = headerKeyIn(how);
+    if (!this.#keyed || !how || !header) return this.#advised(this.#transact(given, how, ownChecks), how);
+    return this.#keyed.write(header, given, how, (operations, options, checks) =>
       this.#transact(operations, options, [...ownChecks, ...checks]),
     );
   }
 
   #advised(running: Promise<Result>, how: TransactOptions | undefined): Promise<Result> {
-    const isChosen = how?.id !== undefined && !isFromHeader(how) && !(GENERATED_ID in how);
+    const isChosen = how?.id !== undefined && !headerKeyIn(how) && !(GENERATED_ID in how);
     return isChosen && !this.#engine.capabilities.forgetsAborts ? running.then(withIdAdvice) : running;
   }
 

@@ -126,7 +126,7 @@ await t.test("a write that can be repeated as it is gets no advice about ids", a
   t.notMatch(await failedCheck(connected, {}), /new id/);
   const checks = [{ key: "ready", is: "exists" }];
   t.notMatch(await post({ checks }, { "idempotency-key": "header" }), /new id/);
-  t.match(await ayes("outcome", "header"), { err: /Idempotency-Key, repeat the request with the same key/ });
+  t.notMatch((await ayes("outcome", "header")).err, /new id/);
   await cluster.put("ready", 1);
   await settled(cluster);
   t.equal(await post({ checks }, { "idempotency-key": "header" }), "committed");

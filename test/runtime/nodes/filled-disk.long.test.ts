@@ -44,7 +44,6 @@ t.test("deletions commit although writes still wait for their place", { skip }, 
   await server.close();
 
   await app.close();
-  rmSync(join(data, "keys-since"));
   fillUp(disk);
   takeInodes(disk);
   app = await open({ data });

@@ -14,15 +14,15 @@ import type { Router } from "./router.js";
 export async function lookUpOutcome(router: Router, txn: TxnId, deadlineMs: Millis): Promise<OutcomeAnswer> {
   const coordinator = router.coordinators.homeOf(txn);
   const first = router.isUp(coordinator) ? coordinator : router.liveReplicas()[0];
-  if (first === undefined) throw isDown(coordinator);
+  if (first === undefined) throw new AyesError("unavailable", `coordinator ${coordinator} and all replicas are down`);
   const exchange = router.exchange(deadlineMs);
   try {
     // A node answers from its log as a coordinator for "2pc", and from its log as a participant for "3pc".
     const protocol = first === coordinator && router.members.membership === "all" ? "2pc" : "3pc";
     let report = await reportOf(first, exchange, txn, protocol);
     const [replica] = router.liveReplicas();
-    if (report.standing.state === "unseen" && first === coordinator && replica !== undefined && replica !== coordinator)
-      report = await reportOf(replica, exchange, txn, "3pc");
+    if (knowsNothing(report) && first === coordinator && replica !== undefined && replica !== coordinator)
+      report = betterOf(await reportOf(replica, exchange, txn, "3pc"), report);
     else if (protocol === "2pc" && mayHideThreePhase(report)) report = (await threePhaseReport(router, txn)) ?? report;
     const { standing, tentative } = report;
     if (tentative && standing.state === "aborted" && (await mayStillCommit(router, exchange, txn)))
@@ -35,6 +35,17 @@ export async function lookUpOutcome(router: Router, txn: TxnId, deadlineMs: Mill
   } finally {
     exchange.end();
   }
+}
+
+function knowsNothing({ standing }: OutcomeReport): boolean {
+  return standing.state === "unseen" || (standing.state === "expired" && !standing.isKnown);
+}
+
+/** A coordinator may have forgotten an abort that no replica has seen. */
+function betterOf(ofReplica: OutcomeReport, ofCoordinator: OutcomeReport): OutcomeReport {
+  return ofReplica.standing.state === "unseen" && ofCoordinator.standing.state === "expired"
+    ? ofCoordinator
+    : ofReplica;
 }
 
 /** ID2. A coordinator logs these aborts without any replica's vote. Releases up to 0.9.0 have also logged `id-reused`. */

@@ -3,11 +3,8 @@
 import type { HttpBindings } from "@hono/node-server";
 import type { Context } from "hono";
 import { AyesError } from "../../../api/errors.js";
-import { LIMITS } from "../../../api/limits.js";
 import type { TransactOptions } from "../../../api/operations.js";
 import type { ReadOptions } from "../../../api/reads.js";
-import { sha256 } from "../../../encoding/file-contents.js";
-import { FROM_HEADER } from "../../../engines/idempotency.js";
 import { checkReadOptions } from "../../../validation/requests.js";
 import { checkDeadline, checkId, checkProtocol, requireObject } from "../../../validation/transactions.js";
 import { BODY_BYTES, readBody, readJsonBody } from "./body.js";
@@ -87,24 +84,6 @@ export function writeOptionsFrom({ id, protocol, deadlineMs }: Record<string, st
     ...(protocol !== undefined && { protocol: checkProtocol(protocol) }),
     ...(deadlineMs !== undefined && { deadlineMs: checkDeadline(numberOf(deadlineMs)) }),
   };
-}
-
-/**
- * Returns the header `Idempotency-Key` as an id. The IETF's draft puts the key in quotes, and most clients do not. A key that cannot be
- * an id, such as a long one, is replaced by its SHA-256 digest.
- */
-export function idempotencyKeyOf({ req }: Request): string | undefined {
-  const header = req.header("idempotency-key") ?? "";
-  const key = /^"((?:[^"\\]|\\["\\])*)"(?:;.*)?$/.exec(header)?.[1]?.replace(/\\(.)/g, "$1") ?? header;
-  if (key === "") return undefined;
-  const isId = /^[ -~]+$/.test(key) && key.length <= LIMITS.idCharacters;
-  return isId ? key : sha256(Buffer.from(key, "latin1")).toString("hex");
-}
-
-/** Some clients send the header with every request, so such a write waits for its turn and is retried like a write without an id. */
-export function withIdempotencyKey(request: Request, options: TransactOptions): TransactOptions {
-  const id = options.id === undefined ? idempotencyKeyOf(request) : undefined;
-  return id === undefined ? options : { ...options, id, retry: true, ...{ [FROM_HEADER]: true } };
 }
 
 /** A number, or the text as it is for the message that refuses it. */

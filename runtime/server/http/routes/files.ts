@@ -6,10 +6,11 @@ import type { FileStat, ListFilesQuery, StagedContent } from "../../../api/files
 import type { Result, TransactOptions } from "../../../api/operations.js";
 import { sha256 } from "../../../encoding/file-contents.js";
 import { type Sent, send, stage } from "../../../encoding/file-sources.js";
-import { isFromHeader } from "../../../engines/idempotency.js";
+import { headerKeyIn } from "../../../engines/idempotency.js";
 import { isStaged } from "../../../transactions/files/files.js";
 import { checkPath } from "../../../validation/file-paths.js";
 import { type Answer, answerToResult, ok } from "../protocol/answers.js";
+import { outcomeOf, withIdempotencyKey } from "../protocol/idempotency-key.js";
 import {
   checksFor,
   isBare,
@@ -28,7 +29,6 @@ import {
   type Request,
   readOptionsOf,
   WRITE_FIELDS,
-  withIdempotencyKey,
   writeOptionsFrom,
 } from "../protocol/request.js";
 import { sendFile } from "../protocol/send-file.js";
@@ -113,13 +113,11 @@ async function read(request: Request, { cluster, patienceMs }: FilesServed, path
 
 async function write(request: Request, { cluster, bodies }: FilesServed, path: string): Promise<Answer> {
   const { headers } = request.env.incoming;
-  const options = withIdempotencyKey(request, writeOptionsFrom(queryOf(request, WRITE_FIELDS)));
   const { type, ...declared } = declaredIn(headers);
-  const conditions = preconditionsIn(headers);
-  const found = await statFor(cluster, conditions, path, options);
+  const { conditions, options, found, earlier } = await changeOf(request, cluster, path);
   // A repeated request finds its own write, which has replaced the file that its precondition names.
-  const isRepeated = found !== undefined && (await isWrittenUnder(cluster, found, options));
-  const checks = isRepeated ? [] : checksOf(conditions, path, found, options);
+  const isRepeated = found !== undefined && found.version === (earlier ?? options.id);
+  const checks = isRepeated ? [] : checksOf(path, { conditions, options, found, earlier });
   const { traffic } = cluster;
   const sent = await bodies.take(request.env, (pieces) => send(traffic, pieces, declared));
   try {
@@ -135,40 +133,42 @@ async function write(request: Request, { cluster, bodies }: FilesServed, path: s
 
 /** The transaction finds out whether the file exists. */
 async function remove(request: Request, { cluster }: FilesServed, path: string): Promise<Answer> {
-  const options = withIdempotencyKey(request, writeOptionsFrom(queryOf(request, WRITE_FIELDS)));
+  const change = await changeOf(request, cluster, path);
+  const result = await cluster.files.delete(path, { ...change.options, checks: checksOf(path, change) });
+  return answerToChange(path, result, change.conditions);
+}
+
+/** `found` is read only if a precondition needs it. `earlier` is then the transaction that has committed under the idempotency key. */
+type Change = {
+  conditions: Preconditions;
+  options: TransactOptions;
+  found: FileStat | undefined;
+  earlier: string | undefined;
+};
+
+async function changeOf(request: Request, cluster: ReturningCluster, path: string): Promise<Change> {
   const conditions = preconditionsIn(request.env.incoming.headers);
-  const checks = checksOf(conditions, path, await statFor(cluster, conditions, path, options), options);
-  return answerToChange(path, await cluster.files.delete(path, { ...options, checks }), conditions);
+  const options = withIdempotencyKey(request, writeOptionsFrom(queryOf(request, WRITE_FIELDS)), !isBare(conditions));
+  const found = await statFor(cluster, conditions, path, options);
+  const header = needsStat(conditions, options) ? headerKeyIn(options) : undefined;
+  // Three-phase commit works without the coordinator that answers for the key.
+  const known = header && (await outcomeOf(cluster, header).catch(() => undefined));
+  return { conditions, options, found, earlier: known?.outcome === "committed" ? known.txn : undefined };
 }
 
 /**
  * Converts preconditions to checks for the commit. One that already fails is refused before the bytes come, except under an
  * id of the client's own: that transaction may have committed, and then gets the same answer again.
  */
-function checksOf(
-  conditions: Preconditions,
-  path: string,
-  found: FileStat | undefined,
-  options: TransactOptions,
-): ReturnType<typeof checksFor> {
+function checksOf(path: string, { conditions, options, found, earlier }: Change): ReturnType<typeof checksFor> {
+  // The record of the key answers. These checks cannot both hold, so nothing is written even if that record has just expired.
+  if (earlier !== undefined) return (["exists", "absent"] as const).map((is) => ({ path, is }));
   if (needsStat(conditions, options)) requireWritable(conditions, path, found);
   return checksFor(conditions, path, found);
 }
 
 function needsStat(conditions: Preconditions, { id }: TransactOptions): boolean {
   return isConditional(conditions) && !(isBare(conditions) && id !== undefined);
-}
-
-/** A retry under an idempotency key commits with another id, which the outcome of the key names. */
-async function isWrittenUnder(
-  cluster: ReturningCluster,
-  { version }: FileStat,
-  options: TransactOptions,
-): Promise<boolean> {
-  const { id = "" } = options;
-  if (version === id || !isFromHeader(options)) return version === id;
-  // Three-phase commit works without the coordinator that answers for the key.
-  return (await cluster.outcome(id).catch(() => undefined))?.txn === version;
 }
 
 function repeatedResult(found: FileStat, sent: Sent, type = found.type): Result {

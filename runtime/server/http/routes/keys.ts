@@ -7,6 +7,7 @@ import { compact } from "../../../support/defined-properties.js";
 import { checkChoice } from "../../../validation/expectations.js";
 import { answerToRead, answerToResult } from "../protocol/answers.js";
 import { BODY_BYTES, parseText, readBody, readJsonBody } from "../protocol/body.js";
+import { withIdempotencyKey } from "../protocol/idempotency-key.js";
 import {
   numberOf,
   pathOf,
@@ -16,7 +17,6 @@ import {
   readOptionsOf,
   typeOf,
   WRITE_FIELDS,
-  withIdempotencyKey,
   writeOptionsFrom,
 } from "../protocol/request.js";
 import type { Route } from "../route.js";

@@ -5,7 +5,8 @@ import type { Operation as AnyOperation, TransactOptions } from "../../../api/op
 import { checkId } from "../../../validation/transactions.js";
 import { answerToOutcome, answerToResult, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
-import { queryOf, readObject, withIdempotencyKey } from "../protocol/request.js";
+import { keyOfClient, outcomeOf, withIdempotencyKey } from "../protocol/idempotency-key.js";
+import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
 export const transactionRoutes: readonly Route[] = [
@@ -32,7 +33,7 @@ export const transactionRoutes: readonly Route[] = [
     path: "/v1/transactions/{id}",
     async answer(request, { cluster }, id) {
       queryOf(request, []);
-      return answerToOutcome(await cluster.outcome(checkId(id)));
+      return answerToOutcome(await outcomeOf(cluster, keyOfClient(request, checkId(id))));
     },
   },
 ];

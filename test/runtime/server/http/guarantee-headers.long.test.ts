@@ -59,10 +59,17 @@ for (const [name, app, ask] of [
     for (const [index, [method, path, body, { later, see }]] of cases.entries()) {
       const key = `key-${index}`;
       const first = await ask(method, path, { "idempotency-key": key }, body);
-      t.match(first, { status: 200, body: path.includes("jobs") ? { id: key } : { txn: key } }, `${method} ${path}`);
+      t.match(
+        first,
+        { status: 200, body: path.includes("jobs") ? { id: key } : { outcome: "committed" } },
+        `${method} ${path}`,
+      );
       await later();
       const before = await see();
-      t.match(await ask(method, path, { "idempotency-key": `"${key}"` }, body), { status: 200 });
+      t.match(await ask(method, path, { "idempotency-key": `"${key}"` }, body), {
+        status: 200,
+        body: { txn: first.body.txn },
+      });
       t.same(await see(), before);
     }
     const reused = await ask("PUT", "/v1/keys/other", { "idempotency-key": "key-0" }, "2");
@@ -72,11 +79,19 @@ for (const [name, app, ask] of [
   t.test(`a repeated conditional upload gets its first answer in ${name}`, async (t) => {
     const { body } = await ask("PUT", "/v1/files/draft", {}, "one");
     const headers = { "idempotency-key": "second-draft", "if-match": body.etag };
-    for (const _ of ["first", "repeated"])
-      t.match(await ask("PUT", "/v1/files/draft", headers, LARGE), { status: 200, body: { txn: "second-draft" } });
+    const { txn } = (await ask("PUT", "/v1/files/draft", headers, LARGE)).body;
+    t.match(await ask("PUT", "/v1/files/draft", headers, LARGE), { status: 200, body: { txn } });
     t.match(await ask("PUT", "/v1/files/draft", headers, "three"), { body: { error: { code: "id-reused" } } });
     t.match(await ask("PUT", "/v1/files/draft", { "if-match": body.etag }, LARGE), { status: 412 });
-    t.match(await app.files.stat("draft"), { size: LARGE.length });
+    const { size, digest } = await app.files.stat("draft");
+    t.equal(size, LARGE.length);
+
+    const remove = () => ask("DELETE", "/v1/files/draft", { "idempotency-key": "no-draft", "if-match": `"${digest}"` });
+    for (const _ of ["first", "repeated"]) t.match(await remove(), { status: 200 });
+    await app.files.write("draft", "later");
+    t.match(await ask("PUT", "/v1/files/draft", headers, LARGE), { status: 200, body: { txn } }, "after a later write");
+    t.match(await remove(), { status: 200 });
+    t.match(await app.files.stat("draft"), { size: 5 });
   });
 
   t.test(`a body with another digest than declared is not stored in ${name}`, async (t) => {

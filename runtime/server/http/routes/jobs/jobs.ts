@@ -1,10 +1,6 @@
 /** Routes that send jobs, inspect them, wait for their results, notify them, and run, cancel, retry or remove them. */
 
-import { isDeepStrictEqual } from "node:util";
-import type { ReturningCluster } from "../../../../api/cluster/cluster.js";
 import { AyesError } from "../../../../api/errors.js";
-import type { TrySendOptions } from "../../../../api/jobs.js";
-import { decodeValue } from "../../../../encoding/values.js";
 import {
   awaitResult,
   cancel,
@@ -18,18 +14,17 @@ import {
   retry,
   runNow,
 } from "../../../../jobs/inspection.js";
-import type { NewJob } from "../../../../jobs/job-store.js";
-import { jobsIn } from "../../../../jobs/jobs.js";
 import { overviewOf } from "../../../../jobs/overview.js";
 import { DEFAULT_RESULT_MS } from "../../../../jobs/policy.js";
 import { MAX_WAIT_MS } from "../../../../jobs/tickets.js";
-import { checkNewJob } from "../../../../jobs/validation.js";
 import { checkChoice, mustBe } from "../../../../validation/expectations.js";
 import { checkMs } from "../../../../validation/numbers.js";
 import { answerToResult, ok } from "../../protocol/answers.js";
 import { BODY_BYTES } from "../../protocol/body.js";
-import { idempotencyKeyOf, numberOf, queryOf, readObject } from "../../protocol/request.js";
+import { idempotencyKeyOf } from "../../protocol/idempotency-key.js";
+import { numberOf, queryOf, readObject } from "../../protocol/request.js";
 import { fromBody, fromQuery, type Route } from "../../route.js";
+import { sendOnce } from "./keyed-sends.js";
 import { disconnectOf, valueIn } from "./requests.js";
 
 const SENT_FIELDS = [
@@ -46,14 +41,6 @@ const SENT_FIELDS = [
 ];
 const ADVICE = "read its errors with GET /v1/jobs/{queue}?id=ID&state=all, and retry it with POST /v1/retries";
 const LISTING_FIELDS = ["limit", "id", "state", "offset", "group", "error", "cause", "view"];
-
-/** The queue keeps an id for longer than the data of its job. Without that data, every request counts as a repetition. */
-async function requireSameJob(cluster: ReturningCluster, { queue, id, data, group }: NewJob): Promise<void> {
-  const [first] = await jobsIn(cluster).store.reader.get(queue, [id]);
-  if (!first || (first.group === group && isDeepStrictEqual(decodeValue(first.data), decodeValue(data)))) return;
-  const detail = `the idempotency key ${JSON.stringify(id)} was already used for a different job in queue ${queue}. This job was not sent`;
-  throw new AyesError("id-reused", detail, { next: "send each job with its own Idempotency-Key, or with its own id" });
-}
 
 export const jobRoutes: readonly Route[] = [
   {
@@ -99,13 +86,11 @@ export const jobRoutes: readonly Route[] = [
     async answer(request, { cluster }, queue) {
       const { data, bytes, ...options } = await readObject(request, SENT_FIELDS, BODY_BYTES.value);
       const value = valueIn({ data, bytes }, "data", "bytes") ?? null;
-      const key = "id" in options ? undefined : idempotencyKeyOf(request);
-      const how = { id: key, ...options } as TrySendOptions;
-      const sending = key === undefined ? cluster.send(queue, value, how) : cluster.queue(queue).trySend(value, how);
+      const header = "id" in options ? undefined : idempotencyKeyOf(request);
+      const sending = header ? sendOnce(cluster, header, queue, value, options) : cluster.send(queue, value, options);
       const { attempts: _, ...sent } = await sending;
       if (sent.outcome !== "committed") return answerToResult(sent as never);
-      if (sent.value === undefined) await requireSameJob(cluster, checkNewJob(queue, value, how));
-      return ok({ outcome: sent.outcome, txn: sent.txn, id: sent.value ?? key });
+      return ok({ outcome: sent.outcome, txn: sent.txn, id: sent.value });
     },
   },
   {
