@@ -84,7 +84,7 @@ type Case<Of> = { fields: Omit<Of, "op" | "key">; before: Value | undefined; aft
 const CASES: { [Of in KeyOperation as Of["op"]]: [Case<Of>, ...Case<Of>[]] } = {
   put: [
     { fields: { value: "new" }, before: undefined, after: "new" },
-    { fields: { value: Uint8Array.of(0, 255) }, before: 1, after: Uint8Array.of(0, 255) },
+    { fields: { value: Uint8Array.of(0, 255) }, before: 1, after: Buffer.of(0, 255) },
   ],
   del: [
     { fields: {}, before: undefined, after: undefined },
@@ -168,7 +168,7 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     t.match((await engine.outcome("never sent")).outcome, /^(expired|not-found)$/);
   },
 
-  "a key has the expiry of its last write, also in an export": async (t, engine) => {
+  "a key has the expiry of its last put, also in an export": async (t, engine) => {
     const [soon, later] = [Date.now() + 3_600_000, Date.now() + 7_200_000];
     const until = (key: string, expiresAt: number) => ({ ...put(key, 1), expiresAt });
     await engine.transact([until("x/1", later), ...["x/2", "x/3", "x/4", "x/5"].map((key) => until(key, soon))]);
@@ -189,7 +189,7 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
       "x/1": soon,
       "x/2": later,
       "x/3": undefined,
-      "x/4": undefined,
+      "x/4": soon,
       "x/6": undefined,
     });
   },

@@ -220,7 +220,7 @@ t.test("checks", async (t) => {
     [[{ key: "a", is: "missing" }], /must be one of exists, absent, equals, version/],
     [[{ key: "a", is: "exists", value: 1 }], /unknown field "value"/],
     [[{ key: "a", is: "equals" }], /checks\[0\]\.value is undefined/],
-    [[{ key: "a", is: "version" }], /checks\[0\]\.version must be a string/],
+    [[{ key: "a", is: "version", version: 7 }], /checks\[0\]\.version must be a string/],
   ];
   for (const [list, says] of bad) refuses(t, () => checkChecks(list), "invalid", says);
 });
