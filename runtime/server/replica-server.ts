@@ -9,7 +9,7 @@ import type { MachineAddress } from "../api/cluster/shape.js";
 import type { Life } from "../api/cluster/tracing.js";
 import type { Log } from "../api/log.js";
 import { makeFolder } from "../engines/cluster/data-folder/cluster-file.js";
-import { warnOf } from "../engines/cluster/data-folder/folder-warnings.js";
+import { requireLocalDisk, warnOf } from "../engines/cluster/data-folder/folder-warnings.js";
 import { lockFolder } from "../engines/cluster/data-folder/lock-file.js";
 import { migrateFolder } from "../engines/cluster/data-folder/migrations.js";
 import { requireRoomForUpgrade } from "../engines/cluster/data-folder/room-for-upgrade.js";
@@ -58,6 +58,7 @@ export async function startParticipant(options: ParticipantOptions): Promise<Run
   const tls = cert === undefined ? undefined : renewableCertificates(cert, id, "ignored");
   const folder = resolvePath(options.data);
   makeFolder(folder);
+  requireLocalDisk(folder);
   const unlock = lockFolder(folder);
   try {
     readEnrolment(folder, id);

@@ -23,7 +23,7 @@ import {
   requireCurrent,
   withVersion,
 } from "./data-folder/cluster-file.js";
-import { warnOf } from "./data-folder/folder-warnings.js";
+import { requireLocalDisk, warnOf } from "./data-folder/folder-warnings.js";
 import { lockFolder, trustCopy } from "./data-folder/lock-file.js";
 import { migrateFolder } from "./data-folder/migrations.js";
 import { orDiskFull } from "./data-folder/room-for-copy.js";
@@ -66,6 +66,7 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
   if (options.temporary) cleanUp.push(removalOf(folder));
   try {
     makeFolder(folder);
+    requireLocalDisk(folder);
     cleanUp.unshift(lockFolder(folder));
     migrateFolder(folder);
     if (isRebuilt) await adoptCluster(folder, { ...options, id }, certificates?.current);

@@ -1,10 +1,24 @@
-/** Warns of a data folder that others may read, or that lies on a network. */
+/** Warns of a data folder that others may read, and refuses a new one on a network. */
 
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { fileSystemOf } from "../../../../storage/file-system.js";
+import { AyesError } from "../../../api/errors.js";
 import type { Log } from "../../../api/log.js";
 
 const OTHERS = 0o077;
+
+/** Sandboxes and virtual machines also show a local disk as one of these. */
+const MAY_BE_LOCAL = /^(9p|FUSE)$|shared folder/;
+
+/** Data that is stored already must stay within reach, so only a folder without nodes is refused. */
+export function requireLocalDisk(folder: string): void {
+  const flaw = networkFlaw(folder);
+  if (!flaw || MAY_BE_LOCAL.test(flaw.name) || existsSync(join(folder, "nodes"))) return;
+  throw new AyesError("invalid", `${flaw.says}. No data was created`, {
+    next: `${flaw.next}, with --data or the option data`,
+  });
+}
 
 /** Writes warnings to the log. The cluster opens all the same. */
 export function warnOf(folder: string, log: Log | undefined): void {
@@ -24,9 +38,9 @@ function warnOfRights(folder: string, log: Log | undefined): void {
 }
 
 /** Explains why a folder on a network is unsafe, and what to do; undefined for one on this computer. */
-export function networkFlaw(folder: string): { says: string; next: string } | undefined {
+export function networkFlaw(folder: string): { name: string; says: string; next: string } | undefined {
   const found = fileSystemOf(folder);
   if (found?.kind !== "network") return undefined;
   const says = `${folder} is on a network file system (${found.name}). Ayes uses memory-mapped files, which can be corrupted there`;
-  return { says, next: "keep the data on a local disk" };
+  return { name: found.name, says, next: "keep the data on a local disk" };
 }

@@ -3,7 +3,8 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { chmodSync, chownSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import fs, { chmodSync, chownSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
@@ -79,5 +80,28 @@ t.test(
     chownSync(join(volume, "nodes"), service, service);
     lockFolder(volume)();
     t.equal(lstatSync(join(volume, "lock")).uid, service);
+  },
+);
+
+t.test(
+  "a new cluster is refused on NFS, and an existing one opens",
+  { skip: process.platform !== "linux" },
+  async (t) => {
+    const [NFS, NINE_P] = [0x6969, 0x01021997];
+    const { statfsSync } = fs;
+    const mount = (type?: number): void => {
+      Object.assign(fs, { statfsSync: type ? (path: string) => ({ ...statfsSync(path), type }) : statfsSync });
+      syncBuiltinESMExports();
+    };
+    t.teardown(() => mount());
+    const options = { data: join(place, "shared"), replicas: 1 };
+    mount(NFS);
+    await t.rejects(open(options), { code: "invalid", message: /network file system \(NFS\).* No data was created/ });
+    t.same(readdirSync(options.data), []);
+    for (const type of [NINE_P, NFS]) {
+      mount(type);
+      await using cluster = await open(options);
+      t.match(await cluster.put("a", type), { outcome: "committed" });
+    }
   },
 );
