@@ -103,14 +103,14 @@ async function imported(cluster: Target, file: string, flags: ImportFlags, scope
     process.stderr.write(`the import was interrupted. ${importer.progress(true)}\n`, die);
   });
   const found = await importer.run(objects, copy).finally(hide).finally(forget);
+  if (importer.isEmpty) {
+    const advice = "If it comes from an export, check that the export has succeeded";
+    throw new Problem(`${stream ? file : "the input"} is empty, so nothing was imported. ${advice}`);
+  }
   const { keys, files, constraints, expired } = found;
   const late = expired > 0 ? `, and skipped ${counted(expired, "expired key")}` : "";
   const said = `imported ${counted(keys, "key")}, ${counted(files, "file")} and ${counted(constraints, "constraint")}`;
   process.stdout.write(`${json ? jsonLine(found) : said + late}\n`);
-  if (importer.isEmpty)
-    printWarning(
-      `${stream ? file : "the input"} is empty: it has no records. If it comes from an export, check that the export has succeeded`,
-    );
   for (const warning of importer.paused.values()) printWarning(warning);
   if (importer.isCut)
     process.stderr.write("the input is from a scan that stopped at its limit. Use `ayes export` to get all keys\n");

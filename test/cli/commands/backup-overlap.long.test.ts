@@ -95,6 +95,11 @@ t.test("a folder that cannot be flushed causes a warning", async (t) => {
   t.match(warnings, [/is complete.*EINVAL/]);
 });
 
+t.test("a disk that fails to flush the folder fails the backup", async (t) => {
+  refuse(t, "fsyncSync", "EIO");
+  await t.rejects(writeBackup(pieces("ab"), join(temporaryFolder(t), "nightly")), { message: /power failure.*EIO/ });
+});
+
 t.test("backups of a cluster", async (t) => {
   const folder = temporaryFolder(t);
   const data = join(folder, "data");

@@ -128,7 +128,7 @@ t.test("of an endless array one object is read after the other", async (t) => {
   t.ok(read < 5, `${read} objects were read`);
 });
 
-t.test("an empty file and a final row with a sum are imported with a warning", async (t) => {
+t.test("an empty file is refused, and a final row with a sum is imported with a warning", async (t) => {
   const folder = temporaryFolder(t);
   const server = await serve(cluster);
   t.teardown(() => server.close());
@@ -136,7 +136,7 @@ t.test("an empty file and a final row with a sum are imported with a warning", a
     writeFileSync(`${folder}/input`, text);
     return runAyes(folder, ["import", server.url, "input", ...flags]);
   };
-  t.match(await run("\n"), { code: 0, err: /input is empty/ });
+  t.match(await run("\n"), { code: 2, out: /^$/, err: /input is empty, so nothing was imported/ });
   t.match(await run("sku,count\na,1\nTotal,1\n,\n", "--key", "{sku}"), {
     code: 0,
     err: /line 3: the last row, "Total"/,

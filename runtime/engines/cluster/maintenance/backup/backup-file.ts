@@ -56,9 +56,11 @@ export async function writeBackup(
   try {
     flushFolder(dirname(file));
   } catch (error) {
-    warn?.(
-      `${file} is complete, but a power failure may lose it, because its folder cannot be flushed: ${messageOf(error)}`,
-    );
+    const says = `${file} is complete, but a power failure may lose it, because its folder cannot be flushed: ${messageOf(error)}`;
+    // Some file systems and permissions allow no flush of a folder at all.
+    if (!["EINVAL", "ENOTSUP", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      throw new AyesError("unavailable", says, { next: "check the disk, and take the backup again" });
+    warn?.(says);
   }
   return { file, bytes, digest: hash.digest("hex") };
 }
