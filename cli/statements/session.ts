@@ -45,7 +45,7 @@ export class Session {
   interrupted: AbortSignal | undefined;
   /** Whether a person reads the answers. Only then do statements look up what would explain them. */
   isAtTerminal = false;
-  /** Whether `keys` and `scan` without `--limit` go on to the last key. The caller then runs the `sequel` of each reply. */
+  /** Whether `keys`, `scan` and `ls` without `--limit` go on to the end. The caller then runs the `sequel` of each reply. */
   listsAll = false;
   /** Whether the prompt prints what a restarted node finds in its log. Only the process that hosts the cluster can. */
   showsReplays = false;

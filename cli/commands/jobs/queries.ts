@@ -1,10 +1,12 @@
 /** The subcommands of `ayes jobs` that only read. */
 
+import { AyesError } from "../../../runtime/api/errors.js";
 import type { JobInfo } from "../../../runtime/api/jobs.js";
-import { DEFAULT_ENTRIES } from "../../../runtime/api/limits.js";
+import { DEFAULT_ENTRIES, LIMITS } from "../../../runtime/api/limits.js";
 import { printWarning } from "../../terminal/engine.js";
 import { count, none } from "../../terminal/options.js";
 import { Problem } from "../../terminal/problem.js";
+import type { View } from "../../terminal/view.js";
 import { countsText, jobsText, jobText, queuesText, schedulesText } from "./output.js";
 import { warnIfUnknown } from "./queue-names.js";
 import { duration, filterOptions, inspection, LISTED_STATES, overview, type Subcommand } from "./subcommand.js";
@@ -21,17 +23,17 @@ const list: Subcommand = {
   options: (command) =>
     filterOptions(command)
       .choice("--state <state>", "list the jobs in this state", LISTED_STATES)
-      .option("--limit <n>", `the most jobs to list (default: ${DEFAULT_ENTRIES})`, count)
+      .option("--limit <n>", `the most jobs to list (default: ${DEFAULT_ENTRIES} in a terminal, otherwise all)`, count)
       .option("--offset <n>", "skip this many jobs. It requires a single --state", none),
   examples: ["ayes jobs list mails", "ayes jobs list mails --state done --limit 20 --offset 20"],
   async run(store, [queue], { state: given, group, error, limit, offset, json = false }, view) {
     const state = given ?? ((group ?? error) === undefined ? undefined : "all");
     const { jobBody, listing } = await inspection();
     if (queue !== undefined) {
-      const jobs = await listing(store, queue, { state, group, error, limit, offset, withData: json });
+      const most = limit ?? defaultLimit(view);
+      const jobs = await listing(store, queue, { state, group, error, limit: most, offset, withData: json });
       if (jobs.length === 0) await warnIfUnknown(store, queue);
-      if (jobs.length === (limit ?? DEFAULT_ENTRIES))
-        printWarning(`the list has reached its limit. For more jobs, pass --offset ${(offset ?? 0) + jobs.length}`);
+      if (jobs.length >= most) reportCut(queue, jobs.length, offset, limit === undefined && !view.terminal);
       return { kind: "table", text: jobsText(view, jobs, state), facts: { jobs: jobs.map(jobBody) } };
     }
     if ((state ?? limit ?? offset) !== undefined) {
@@ -46,6 +48,17 @@ const list: Subcommand = {
     return { kind: "table", text: queuesText(view, queues), facts: { queues } };
   },
 };
+
+function defaultLimit({ terminal }: View): number {
+  return terminal ? DEFAULT_ENTRIES : LIMITS.pageEntries;
+}
+
+/** A script that has set no limit must not take a part for the whole list. */
+function reportCut(queue: string, count: number, offset = 0, isWhole = false): void {
+  const next = "select fewer with --state or --group, or read pages with --state, --limit and --offset";
+  if (isWhole) throw new AyesError("too-large", `queue ${queue} has too many jobs for one list`, { next });
+  printWarning(`the list has reached its limit. For more jobs, pass --offset ${offset + count}`);
+}
 
 const get: Subcommand = {
   summary: "show a job with its data, result, errors, times and steps",

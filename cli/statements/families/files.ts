@@ -1,7 +1,8 @@
 /** `write`, `read`, `rm`, `ls`, `stat`, `mv` and `cp`: files of the cluster. */
 
 import { AyesError } from "../../../runtime/api/errors.js";
-import type { FileReading, FileStat } from "../../../runtime/api/files.js";
+import type { FilePage, FileReading, FileStat, Files, ListFilesQuery } from "../../../runtime/api/files.js";
+import { LIMITS } from "../../../runtime/api/limits.js";
 import type { ReadOptions } from "../../../runtime/api/reads.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { checkPath } from "../../../runtime/validation/file-paths.js";
@@ -13,6 +14,7 @@ import { base64 } from "../json.js";
 import { type Arguments, integerOf, isPlainText, keyOf, quote, textOf } from "../parsing/arguments.js";
 import type { Token } from "../parsing/tokens.js";
 import { READ_OPTIONS, READ_USAGE, readOptions } from "../read-options.js";
+import type { Session } from "../session.js";
 import type { Family } from "../statement-family.js";
 import { Transfer } from "./files/transfer.js";
 import type { ReadStatement } from "./reads.js";
@@ -31,7 +33,7 @@ export type FileStep =
 export type FileStatement =
   /** Without a target the content is shown. */
   | { kind: "readFile"; path: string; target?: string; options: ReadOptions }
-  | { kind: "ls"; prefix: string; limit: number }
+  | { kind: "ls"; prefix: string; limit?: number }
   | { kind: "stat"; path: string; options: ReadOptions };
 
 export type FileReply =
@@ -42,7 +44,7 @@ export type FileReply =
 
 type ReplyWith<Kind> = Extract<FileReply, { kind: Kind }>;
 
-/** Default limit of `ls`. */
+/** Default limit of `ls` in a terminal. */
 const LISTED = 1000;
 /** A file is shown as a whole up to this size. */
 const SHOWN_BYTES = 1024 * 1024;
@@ -96,7 +98,7 @@ export const FILES = {
     },
     ls: {
       usage: "ls [PREFIX] [--limit N]",
-      says: "list files in the cluster (1000 by default)",
+      says: "list files in the cluster (1000 by default in a terminal)",
       examples: ["ls", "ls invoices/ --limit 10"],
       options: { "--limit": "N" },
       names: "file",
@@ -152,7 +154,10 @@ export const FILES = {
       };
     },
     ls: async ({ prefix, limit }, session) => {
-      const query = { ...(prefix !== "" && { prefix }), limit };
+      const range = prefix === "" ? {} : { prefix };
+      if (session.listsAll && limit === undefined)
+        return { kind: "files", files: await allFiles(range, session), more: false, prefix };
+      const query = { ...range, limit: limit ?? LISTED };
       const { files, next } = await (session.open
         ? session.open.files((all) => all.list(query))
         : (await session.cluster()).files.list(query));
@@ -202,13 +207,30 @@ function parseRead(input: Arguments): FileStatement | ReadStatement {
   return { kind: "readFile", path: pathOf(first), ...(target !== undefined && { target }), options };
 }
 
+/** A transaction reads all pages at one moment. */
+async function allFiles(range: ListFilesQuery, session: Session): Promise<FileStat[]> {
+  const list = async (files: Pick<Files, "list">): Promise<FileStat[]> => {
+    const found: FileStat[] = [];
+    for (let query: ListFilesQuery | undefined = { ...range, limit: LIMITS.pageEntries }; query; ) {
+      const page: FilePage = await files.list(query);
+      found.push(...page.files);
+      query = page.next;
+    }
+    return found;
+  };
+  if (session.open) return session.open.files(list);
+  const result = await (await session.cluster()).transaction((t) => list(t.files));
+  if (result.outcome !== "committed") throw AyesError.ofResult(result);
+  return result.value;
+}
+
 function parseLs(input: Arguments): FileStatement {
   const prefix = input.takeAny();
   const limit = input.option("--limit");
   return {
     kind: "ls",
     prefix: prefix ? placeIn(prefix, "the prefix") : "",
-    limit: limit ? integerOf(limit, "--limit", 1) : LISTED,
+    ...(limit && { limit: integerOf(limit, "--limit", 1) }),
   };
 }
 

@@ -1,7 +1,8 @@
 /** `get`, `scan` and `keys`: reads of keys, and values as text. */
 
+import { AyesError, asAyesError } from "../../../runtime/api/errors.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
-import type { Key, Value } from "../../../runtime/api/operations.js";
+import type { Check, Key, Value } from "../../../runtime/api/operations.js";
 import type {
   Entry,
   KeyPage,
@@ -18,20 +19,24 @@ import { jsonLine, valueFacts, valueLine } from "../json.js";
 import { keyText } from "../key-words.js";
 import { type Arguments, integerOf, keyOf } from "../parsing/arguments.js";
 import { READ_OPTIONS, READ_USAGE, readOptions } from "../read-options.js";
+import type { Session } from "../session.js";
 import type { Family } from "../statement-family.js";
 import { raw, readable } from "../value-text.js";
 
 export type ReadStatement =
   { kind: "get"; key: Key; options: ReadOptions } | { kind: "read"; keys: Key[]; options: ReadOptions } | Listing;
 
-/** `rest` is the part of the range that earlier pages have left. */
-type Listing = { options: ReadOptions; rest?: ScanQuery } & (
+/** `rest` is the part of the range that the `earlier` pages have left. */
+type Listing = { options: ReadOptions; rest?: ScanQuery; earlier?: Check[] } & (
   | { kind: "scan"; query: ScanQuery }
   | { kind: "keys"; prefix: Key; limit?: number }
 );
 
 /** `isPart` marks one of several pages of a whole listing, and `sequel` reads the next one. */
 type Paged = { isPart?: true; sequel?: Listing };
+
+/** Other requests wait for a replica while it checks pages. */
+const PAGES_PER_CHECK = 10;
 
 /** A read within an open transaction: `pending` marks a value that it writes itself. */
 export type Pending<T> = T & { pending?: true };
@@ -129,22 +134,25 @@ export const READS = {
       const isWhole = session.listsAll && query.limit === undefined;
       const asked = isWhole ? { ...(rest ?? query), limit: LIMITS.pageEntries } : query;
       const page = await (session.open ?? (await session.cluster())).scan(asked, options);
-      return { kind: "scan", page, query, ...(isWhole && pagedOf(listing, page.next)) };
+      return { kind: "scan", page, query, ...(isWhole && (await pagedOf(listing, [page], session))) };
     },
     keys: async (listing, session) => {
       const { prefix, options, rest } = listing;
       const isWhole = session.listsAll && listing.limit === undefined;
       const limit = listing.limit ?? (isWhole ? LIMITS.pageEntries : SHOWN);
       const reader = session.open ?? (await session.cluster());
-      const keys: Key[] = [];
+      const pages: KeyPage[] = [];
       let next: ScanQuery | undefined = rest ?? { prefix };
       // Large keys, or the end of one of a token's prefixes, end a page early.
-      while (next && keys.length < limit) {
-        const page: KeyPage = await reader.keys({ ...next, limit: limit - keys.length }, options);
-        keys.push(...page.keys);
+      for (let left = limit; next && left > 0; ) {
+        const page: KeyPage = await reader.keys({ ...next, limit: left }, options);
+        pages.push(page);
+        left -= page.keys.length;
         next = page.next;
       }
-      return { kind: "keys", keys, more: next !== undefined, prefix, ...(isWhole && pagedOf(listing, next)) };
+      if (!isWhole) await requireOneMoment(pages.map(checkOf), options, session);
+      const paged = isWhole && (await pagedOf(listing, pages, session));
+      return { kind: "keys", keys: pages.flatMap(({ keys }) => keys), more: next !== undefined, prefix, ...paged };
     },
   },
   outputs: {
@@ -170,8 +178,30 @@ export const READS = {
   },
 } satisfies Family<ReadStatement, ReadReply>;
 
-function pagedOf(listing: Listing, rest: ScanQuery | undefined): Paged {
-  return { ...((rest ?? listing.rest) && { isPart: true }), ...(rest && { sequel: { ...listing, rest } }) };
+async function pagedOf(listing: Listing, pages: readonly Omit<KeyPage, "keys">[], session: Session): Promise<Paged> {
+  const earlier = [...(listing.earlier ?? []), ...pages.map(checkOf)];
+  const rest = pages.at(-1)?.next;
+  if (rest) return { isPart: true, sequel: { ...listing, rest, earlier } };
+  await requireOneMoment(earlier, listing.options, session);
+  return listing.rest ? { isPart: true } : {};
+}
+
+function checkOf({ range, version }: Omit<KeyPage, "keys">): Check {
+  return { range, is: "rangeUnchanged", version };
+}
+
+/** Each page is a snapshot of its own. An open transaction checks its pages itself. */
+async function requireOneMoment(pages: readonly Check[], options: ReadOptions, session: Session): Promise<void> {
+  if (pages.length < 2 || session.open) return;
+  try {
+    for (let at = 0; at < pages.length; at += PAGES_PER_CHECK)
+      await (await session.cluster()).snapshot({ keys: [], held: pages.slice(at, at + PAGES_PER_CHECK) }, options);
+  } catch (error) {
+    if (asAyesError(error).code !== "check-failed") throw error;
+    throw new AyesError("check-failed", "the keys have changed while they were listed, so the list is incomplete", {
+      next: "list them again, use a longer prefix, or take a snapshot with `ayes export`",
+    });
+  }
 }
 
 /** A remark about one page would be wrong for the whole listing. */

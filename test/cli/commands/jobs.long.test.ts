@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { jobsText, jobText, queuesText } from "../../../cli/commands/jobs/output.js";
 import type { View } from "../../../cli/terminal/view.js";
 import { type ReturningStore, sqlite } from "../../../runtime/client.js";
-import { join } from "../../fixture.js";
+import { join, open, serve } from "../../fixture.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
 import { sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
@@ -285,4 +285,16 @@ t.test("states, sagas and mistyped queues", async (t) => {
   t.match(await type("list"), { err: /paused: news/ });
   await type("resume news");
   t.match(await app.queue("news").drain(() => 1), { done: 1 });
+});
+
+t.test("a pipe gets all jobs, or an error", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1 });
+  const server = await serve(cluster);
+  t.teardown(() => server.close());
+  const send = (length: number) => cluster.queue("many").sendMany(Array.from({ length }, () => ({ data: 1 })));
+  await send(150);
+  for (const line of ["list many", "list many --state waiting"])
+    t.equal((await idsOf(ayesAt(server.url)(line)))?.length, 150, line);
+  for (const _ of [1, 2]) await send(5000);
+  t.match(await ayesAt(server.url)("list many"), { code: 2, error: { code: "too-large" } });
 });

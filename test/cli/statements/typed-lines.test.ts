@@ -129,7 +129,18 @@ t.test("a pipe lists everything, and keys sees the open transaction", async (t) 
   await new Runner(new Session(embedded(cluster), fileReader(undefined)), printer).run({ text: "keys; scan" });
   t.equal(json.read(), null, "no page warns of more results");
   t.match(await said("keys many/ --limit 1"), /^many\/10000\n\(more keys exist/);
+  for (const text of ["keys many/", "scan many/"]) {
+    // The next page waits for the pipe, which meanwhile changes a key of the first page.
+    const out = new Writable({ write: (_chunk, _, done) => void cluster.put("many/10000", 2).then(() => done()) });
+    const err = new PassThrough().setEncoding("utf8");
+    const session = new Session(embedded(cluster), fileReader(undefined));
+    const { code } = await new Runner(session, new Printer(PIPE, out, err)).run({ text });
+    t.match([code, err.read()], [1, /changed while they were listed/], text);
+  }
   await cluster.clear({ prefix: "many/" });
+  await cluster.transact(keys.slice(0, 1001).map((path) => ({ op: "writeFile", path, content: "" })));
+  t.equal((await said("ls many/")).match(/many\/\d+$/gm)?.length, 1001);
+  await cluster.transact(keys.slice(0, 1001).map((path) => ({ op: "deleteFile", path })));
   t.match(await said("begin; put many/1 1; keys many/; rollback"), /^many\/1$/m);
 });
 
