@@ -115,8 +115,8 @@ function nameOf(problem: object & { kind: string }): string {
   return `${"resolutionKind" in problem ? problem.resolutionKind : ""} ${problem.kind}`;
 }
 
-const CONSUMER = `import { disk, open, s3, type ReturningCluster } from "ayes";
-const cluster: ReturningCluster = await open({ temporary: true });
+const CONSUMER = `import { disk, open, s3, type Cluster } from "ayes";
+const cluster: Cluster = await open({ temporary: true });
 const { outcome } = await cluster.put("a", [1, "b"]);
 const { value } = await cluster.get("a");
 const { size } = await cluster.uploads("local", disk("uploads")).write((id) => id, "tea");
@@ -152,7 +152,7 @@ t.test("unpacked in another project it is typed, and runs", async (t) => {
   const inside = { cwd: folder, encoding: "utf8" } as const;
   writeFileSync(
     join(folder, "required.cts"),
-    'import { open, type ReturningCluster } from "ayes"; export const app: Promise<ReturningCluster> = open({ temporary: true });',
+    'import { open, type Cluster } from "ayes"; export const app: Promise<Cluster> = open({ temporary: true });',
   );
   t.equal(execFileSync(tsc, [...options, "consumer.ts", "required.cts"], inside), "");
   const bare = join(folder, "bare");
