@@ -50,22 +50,21 @@ function layoutIn({ database }: Stores): Layout {
   return layoutOf(database && ("decides" in database ? database : database.decider)) as Layout;
 }
 
-/**
- * A command without its `--schema` would find nothing, or start a second installation. It is only refused for tables that were created
- * with the option, because other schemas may belong to the tenants of one application.
- */
+/** A command without its `--schema` would find nothing, or start a second installation. A new tenant names its schema in the search path. */
 async function checkOtherSchemas(layout: Layout, { schema, warn }: DatabaseOptions): Promise<void> {
   // The next step reports a database that is unavailable.
   const others = await within(SURVEY_MS, layout.elsewhere?.().catch(() => []) ?? Promise.resolve([]));
   if (others === TIMED_OUT) return;
-  const explicit = others.find(({ isExplicit }) => isExplicit);
-  const other = explicit ?? others[0];
+  const missed = others.find(({ isOtherTenant }) => !isOtherTenant);
+  const other = missed ?? others[0];
   if (!other) return;
   const here = schema === undefined ? "on the search_path" : `in the schema ${JSON.stringify(schema)}`;
   const detail = `the database has no tables of Ayes ${here}, but it has them in the schema ${JSON.stringify(other.schema)}`;
   const next = `to use those tables, pass --schema ${other.schema}`;
-  if (!explicit || schema !== undefined) return warn?.(sentences(detail, next));
-  throw new AyesError("invalid", detail, { next: `${next}. For a separate installation, pass another schema` });
+  if (!missed || schema !== undefined) return warn?.(sentences(detail, next));
+  throw new AyesError("invalid", `${detail}. Nothing was written`, {
+    next: `${next}. For a separate installation, pass another schema`,
+  });
 }
 
 /** Runs a migration, or prints one, in the database at a URL. */

@@ -44,8 +44,8 @@ export type Migration = {
   movedFrom?: string;
 };
 
-/** `isExplicit`: it was created with the option `schema`, so it does not belong to a tenant that a `search_path` selects. */
-export type OtherInstallation = { schema: string; isExplicit: boolean };
+/** `isOtherTenant`: a `search_path` has placed that installation, and this adapter names a schema of its own. */
+export type OtherInstallation = { schema: string; isOtherTenant: boolean };
 
 /** The names of our tables and functions that exist, and their version. */
 export type LayoutState = { names: readonly string[]; version: number };

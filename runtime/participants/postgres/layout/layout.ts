@@ -91,7 +91,8 @@ export class PostgresLayout implements Layout {
     if (names.length > 0) return [];
     // `check` refuses tables on the search path, with better advice.
     const logs = tables.filter(({ name, isVisible }) => name === DECISIONS_TABLE && !isVisible);
-    return logs.map(({ schema, note }) => ({ schema, isExplicit: note === EXPLICIT_NOTE }));
+    const isNamed = this.hasOption || this.schema === undefined;
+    return logs.map(({ schema, note }) => ({ schema, isOtherTenant: isNamed && note !== EXPLICIT_NOTE }));
   }
 
   /** Creates what is missing, for an application with the option `schema`. */

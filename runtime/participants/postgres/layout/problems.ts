@@ -19,12 +19,13 @@ export function requireNotMoved({ markers, names, home }: Survey, schema: string
   });
 }
 
-/** A process that lacks the option of the others must not begin a second installation. */
+/** A process that lacks the option or the search path of the others must not begin a second installation. */
 export function requireNoOther({ tables, names, home }: Survey): void {
-  const other = tables.find(({ name, note }) => name === DECISIONS_TABLE && note === EXPLICIT_NOTE)?.schema;
+  const [other, ...more] = tables.filter(({ name }) => name === DECISIONS_TABLE).map(({ schema }) => schema);
   if (other === undefined || names.length > 0) return;
-  throw new AyesError("invalid", `the database has the tables of Ayes in the schema "${other}". Nothing was written`, {
-    next: `pass { schema: "${other}" } to use them, or { schema: "${home?.schema}" } for a separate installation. Commands take --schema`,
+  const where = `in the schema "${other}"${more.length > 0 ? ` and in ${more.length} more` : ""}`;
+  throw new AyesError("invalid", `the database has the tables of Ayes ${where}. Nothing was written`, {
+    next: `pass { schema: "${other}" } to use them, or put that schema on the search_path. For a separate installation, pass another schema, such as "${home?.schema}". Commands take --schema`,
   });
 }
 

@@ -58,11 +58,13 @@ export async function surveyOf(runner: Runner, schema: string | undefined): Prom
 /**
  * The schema of an adapter without the option. It is undefined if the search path has an installation, or begins with a schema other than
  * `public`, which may belong to a tenant. For a role named like the default, that schema would hide the role's tables in `public`.
+ * Next to another installation, that role gets the default too, which `requireNoOther` then refuses to create.
  */
 export async function defaultSchemaIn(runner: Runner): Promise<string | undefined> {
-  const { names, markers, home } = await surveyOf(runner, undefined);
+  const { tables, names, markers, home } = await surveyOf(runner, undefined);
   const isMoved = markers.some(({ isVisible, note }) => isVisible && note !== DEFAULT_SCHEMA);
   if (names.length > 0 || isMoved || home?.schema !== "public") return undefined;
+  if (tables.some(({ name }) => name === DECISIONS_TABLE)) return DEFAULT_SCHEMA;
   const { rows } = await runner.run("select current_user::text as role");
   return rows[0]?.role === DEFAULT_SCHEMA ? undefined : DEFAULT_SCHEMA;
 }

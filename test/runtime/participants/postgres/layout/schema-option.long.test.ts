@@ -175,12 +175,31 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     }
   });
 
-  await t.test("a new tenant on its own search_path is not refused", async (t) => {
+  await t.test("the default is refused next to an installation on another search_path", async (t) => {
     const db = await create(t);
-    await db.query("create schema tenant");
-    await (await db.join(undefined, { options: "-c search_path=tenant" })).put("a", 1);
-    t.match(await db.ayes("put a 2"), { code: 0, err: /warning: .*in the schema "tenant"/ });
-    t.same(await db.schemas(), ["ayes", "tenant"]);
+    await db.query("create schema shop");
+    await (await db.join(undefined, { options: "-c search_path=shop" })).put("a", 1);
+    const refusal = { code: "invalid", message: /schema "shop". Nothing was written.*separate installation/ };
+    await t.rejects(db.join(), refusal);
+    await t.rejects(db.join(undefined, { user: "ayes" }), refusal, "also for a role whose default is public");
+    for (const command of ["put a 2", "jobs send mails 1", "migrate", "migrate --print"]) {
+      t.match(await db.ayes(command), { code: 2, err: /"shop". Nothing was written.*--schema shop/s }, command);
+    }
+    t.same(await db.schemas(), ["shop"]);
+    t.equal((await (await db.join("shop")).get("a")).value, 1, "the advice leads to the keys");
+  });
+
+  await t.test("tenants and an existing default installation work next to each other", async (t) => {
+    const db = await create(t);
+    await db.query("create schema one; create schema two; create schema three");
+    const tenant = (name: string) => db.join(undefined, { options: `-c search_path=${name},public` }, () => undefined);
+    await (await tenant("one")).put("a", 1);
+    await (await tenant("two")).put("a", 2);
+    t.match(await db.ayes("put a 3", { AYES_URL: `${db.url}&options=-c%20search_path%3Dthree` }), { code: 0 });
+    await (await db.join("ayes")).put("a", 4);
+    const apps = [await tenant("one"), await tenant("two"), await tenant("three"), await db.join()];
+    t.same(await Promise.all(apps.map(async (app) => (await app.get("a")).value)), [1, 2, 3, 4]);
+    t.match(await db.ayes("get a"), { code: 0, out: "4\n", err: /^$/ });
   });
 
   await t.test(
