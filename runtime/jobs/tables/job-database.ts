@@ -5,7 +5,6 @@ import { AyesError } from "../../api/errors.js";
 import { within } from "../../async/deadline.js";
 import { Lazy } from "../../async/lazy.js";
 import { SingleFlight } from "../../async/single-flight.js";
-import { warnOnce } from "../../diagnostics/warnings.js";
 import { isPoolClosed, poolClosed, refusalOf } from "../../participants/branch-errors.js";
 import type { Coordinator } from "../../participants/coordinator.js";
 import type { Ask, DecidingAdapter, KeyTables, Row } from "../../participants/database/adapter.js";
@@ -29,10 +28,9 @@ const KEY_IDS_MS = 10_000;
 const START_MS = 5000;
 const MIGRATE =
   "have the owner of the schema run `ayes migrate --url URL --grant ROLE`, with the role of this application";
-const UNMIGRATED =
-  "some jobs are still stored as keys, and are left out until `ayes migrate` or an application has moved them";
-const DENIED = "this role may not read the table ayes_jobs";
-const UNREADABLE = `${DENIED}, so any jobs in that table are left out. Grant it SELECT on ayes_jobs`;
+const UNMIGRATED = "some jobs of this database are still stored as keys, and would be left out. Nothing was changed";
+const MOVE = "run `ayes migrate --url URL` until it reports no running jobs, and then try again";
+const DENIED = "this role may not read the table ayes_jobs, so its jobs would be left out. Nothing was changed";
 
 export type JobHome = { member: Member; adapter: DecidingAdapter<unknown>; place: string; sql: Sql };
 export type JobScript<Result> = (sql: Sql, home: JobHome) => Script<Result>;
@@ -133,23 +131,25 @@ export class JobDatabase {
     return home ?? (found && !this.#homes.isLazy && (await this.migration?.isNeeded()) ? this.open() : undefined);
   }
 
-  /** Like `findReadable`, for callers that read only the table. A command migrates nothing, but must not hide that jobs are missing. */
+  /** Like `findReadable`, for callers that read only the table. */
   async findComplete(): Promise<JobHome | undefined> {
     const home = await this.findReadable();
-    if (this.#isComplete || !this.#homes.isLazy || !this.#homes.found) return home;
-    if (await this.migration?.isNeeded()) {
-      if (!home)
-        throw new AyesError("invalid", "the jobs of this database are still stored as keys", { next: MIGRATE });
-      warnOnce("AYES_SCHEMA", UNMIGRATED);
-    }
-    this.#isComplete = true;
+    await this.requireMigrated();
     return home;
+  }
+
+  /** Follows `findReadable`. A command migrates nothing, so it rejects while the table lacks jobs that are stored as keys. */
+  async requireMigrated(): Promise<void> {
+    if (this.#isComplete || !this.#homes.isLazy || !this.#homes.found) return;
+    if (await this.migration?.isNeeded())
+      throw new AyesError("invalid", UNMIGRATED, { next: (this.#home ?? this.#readable) ? MOVE : MIGRATE });
+    this.#isComplete = true;
   }
 
   /** Like `findExisting`, but also for a role that may only read the jobs. */
   async findReadable(): Promise<JobHome | undefined> {
     const home = (await this.findExisting()) ?? this.#readable;
-    const { found, isLazy, isReadOnly } = this.#homes;
+    const { found, isReadOnly } = this.#homes;
     if (home || !found) return home;
     return this.#explaining(found.member, async () => {
       const candidate = await homeIn(found);
@@ -157,11 +157,9 @@ export class JobDatabase {
       // A database without roles has no `readAccess`.
       const access =
         (await jobs.readAccess?.(candidate.place)) ?? (isReadOnly && (await jobs.find(candidate.place)) && "granted");
-      // A dashboard that leaves out the table would say that all is well.
-      if (access === "denied" && isReadOnly)
-        throw new AyesError("invalid", DENIED, { next: "grant it SELECT on ayes_jobs" });
-      // An application with such a role has no jobs. A command is expected to show the jobs of all applications.
-      if (access === "denied" && isLazy) warnOnce("AYES_SCHEMA", UNREADABLE);
+      // MariaDB and MySQL also deny a table that does not exist, which only a migration can grant.
+      if (access === "denied")
+        throw new AyesError("invalid", DENIED, { next: `grant it SELECT on ayes_jobs, or ${MIGRATE}` });
       if (access !== "granted") return undefined;
       await this.#examineReadable(candidate);
       this.#readable = candidate;

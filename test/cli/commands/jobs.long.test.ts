@@ -157,7 +157,7 @@ for (const kind of sample(["PostgreSQL", "MySQL"] as const)) {
     await everySubcommand(t, { url, open: () => join({ db: store() }), readOnlyUrl });
     await query(WITHOUT_JOBS[kind]);
     const partial = await runAyes(folder, ["jobs", "--url", url.replace(/\/\/\w+@/, "//reader@")]);
-    t.match(partial, { code: 0, err: /may not read the table ayes_jobs/ });
+    t.match(partial, { code: 2, err: /may not read the table ayes_jobs/ });
   });
 }
 

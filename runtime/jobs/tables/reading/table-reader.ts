@@ -7,13 +7,14 @@ import type { JobPage, JobReader, JobRecord, KeyAccess, Located, QueueStats, Que
 import { getJobs } from "../../keys/inspection.js";
 import { locateJobs } from "../../keys/locating.js";
 import type { JobScan, SummaryPage } from "../../selection/summary.js";
-import type { JobDatabase } from "../job-database.js";
+import type { JobDatabase, JobHome } from "../job-database.js";
 import { counting, findingQueues, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
 import { locating } from "./locating.js";
 import { countingExpiredLeases, findingBlockers, gatheringStats } from "./stats.js";
 import { SummaryCursor } from "./summaries.js";
 
 type Lookup<Found> = (ids: readonly string[]) => Promise<Found[]>;
+type Query<Result> = (sql: Sql) => Script<Result>;
 
 export class TableReader implements JobReader {
   readonly #database: JobDatabase;
@@ -26,7 +27,7 @@ export class TableReader implements JobReader {
 
   get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
     const inTable: Lookup<JobRecord | undefined> = async (some) =>
-      (await this.#read((sql) => getting(sql, queue, some))) ?? some.map(() => undefined);
+      (await this.#readById((sql) => getting(sql, queue, some))) ?? some.map(() => undefined);
     return this.#find(
       ids,
       (job) => !job,
@@ -37,7 +38,7 @@ export class TableReader implements JobReader {
 
   locate(queue: string, ids: readonly string[]): Promise<Located[]> {
     const inTable: Lookup<Located> = async (some) =>
-      (await this.#read((sql) => locating(sql, queue, some))) ?? some.map(() => ({}));
+      (await this.#readById((sql) => locating(sql, queue, some))) ?? some.map(() => ({}));
     return this.#find(
       ids,
       ({ newest, lease }) => !newest && !lease,
@@ -54,7 +55,10 @@ export class TableReader implements JobReader {
     inKeys: Lookup<Found>,
   ): Promise<Found[]> {
     let found = await inTable(ids);
-    for (const lookUp of found.some(isMissing) && this.#database.hasKeyIds ? [inKeys, inTable] : []) {
+    if (!found.some(isMissing)) return found;
+    const { hasKeyIds } = this.#database;
+    if (!hasKeyIds) await this.#database.requireMigrated();
+    for (const lookUp of hasKeyIds ? [inKeys, inTable] : []) {
       const missing = ids.filter((_, index) => isMissing(found[index] as Found));
       const more = missing.length > 0 ? await lookUp(missing) : [];
       found = found.map((one) => (isMissing(one) ? (more.shift() as Found) : one));
@@ -99,9 +103,17 @@ export class TableReader implements JobReader {
     return (await this.#read(gatheringStats)) ?? [];
   }
 
+  async #read<Result>(script: Query<Result>): Promise<Result | undefined> {
+    return this.#readIn(await this.#database.findComplete(), script);
+  }
+
+  /** The table may lack jobs, because `#find` looks for those among the keys. */
+  async #readById<Result>(script: Query<Result>): Promise<Result | undefined> {
+    return this.#readIn(await this.#database.findReadable(), script);
+  }
+
   /** Resolves with undefined if there are no tables: a read does not create them. */
-  async #read<Result>(script: (sql: Sql) => Script<Result>): Promise<Result | undefined> {
-    const home = await this.#database.findComplete();
+  async #readIn<Result>(home: JobHome | undefined, script: Query<Result>): Promise<Result | undefined> {
     if (!home) return undefined;
     const { adapter, sql } = home;
     return this.#database.use(async () => runScript(script(sql), (statements) => adapter.keys.ask(statements)), home);

@@ -69,12 +69,42 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   await t.test("a command moves no job, and does not hide the jobs that are keys", async (t) => {
     const database = await newDatabase(t);
     const queue = await withKeys(database.poolOf(), async (s) => void (await s.send("waits")));
-    t.match(await database.ayes("jobs"), { code: 0, err: /still stored as keys, and are left out/ });
+    const refusal = { code: 2, out: "", err: /still stored as keys.*ayes migrate/s };
+    for (const command of ["jobs", `jobs list ${queue}`]) t.match(await database.ayes(command), refusal, command);
+    t.match(await database.ayes("export"), { code: 0, out: /waits/, err: /^(?!warning)/ });
     await database.query(`drop table ${JOB_TABLES} cascade`);
     t.match(await database.ayes("jobs"), { code: 2, err: /still stored as keys.*ayes migrate/s });
     t.match(await database.ayes("export"), { code: 0, out: /waits/ });
     t.match(await database.ayes("migrate"), { code: 0, out: /moved 1 job from keys/, err: "" });
     t.match(await database.ayes("jobs"), { code: 0, out: contains(queue), err: "" });
+  });
+
+  await t.test("a command finds a job that is stored as keys by its id", async (t) => {
+    const database = await newDatabase(t);
+    await withKeys(database.poolOf(), async ({ keys }) => void (await keys.send("mails", "waits", { id: "ann" })));
+    t.match(await database.ayes("jobs get mails ann"), { code: 0, out: /waits/, err: /^$/ });
+    await database.query("grant select on all tables in schema public to clerk");
+    const asReader = await database.ayes("jobs get mails ann", { AYES_URL: database.url.replace("owner@", "clerk@") });
+    t.match(asReader, { code: 2, err: /still stored as keys/ }, "a reader does not say that the job is missing");
+    t.match(await database.ayes("jobs cancel mails ann"), { code: 0, err: /^$/ });
+  });
+
+  await t.test("a role that may not read the job table can use keys, and gets no empty list of jobs", async (t) => {
+    const database = await newDatabase(t);
+    await (await database.join()).send("mails", "waits");
+    await database.query(`grant all on all tables in schema public to clerk;
+      grant all on all sequences in schema public to clerk; revoke all on ayes_jobs from clerk`);
+    const app = await database.join(undefined, { user: "clerk" });
+    await app.put("a", 1);
+    const message = /may not read the table ayes_jobs/;
+    await t.rejects(app.queue("mails").list(), { code: "invalid", message });
+    await t.rejects(app.queue("mails").counts(), { code: "invalid", message });
+    const asClerk = (command: string) => database.ayes(command, { AYES_URL: database.url.replace("owner@", "clerk@") });
+    for (const command of ["jobs", "export"]) t.match(await asClerk(command), { code: 2, err: message }, command);
+    t.match(await asClerk("get a"), { code: 0, out: "1\n", err: /^$/ });
+    await database.query("grant select on ayes_jobs to clerk");
+    t.match(await asClerk("export"), { code: 0, out: /waits/ });
+    t.match(await app.queue("mails").list(), [{ data: "waits" }]);
   });
 
   await t.test(
