@@ -208,7 +208,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   });
 
   await t.test("reads create no table, and many cancellations need no key", async (t) => {
-    const database = await newDatabase(t);
+    const database = await create(t);
     await using reader = new EngineStore(await openSqlEngine({ db: postgres(database.poolOf()) }, { isLazy: true }));
     const store = flatStore(reader.jobs);
     const page = { limit: 1, offset: 0 };
@@ -218,7 +218,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     );
     t.match(await store.counts("mails"), { waiting: 0 });
     t.strictSame([await store.cancel("mails", "a", 0), await store.retry("mails")], [false, 0]);
-    t.strictSame(await database.tablesIn("public"), []);
+    t.strictSame(await database.schemas(), []);
 
     await using app = await join({ db: postgres(database.poolOf({ max: 1 })) }, { aborts: "throw" });
     const ids = await app.transaction((t) => numbers(300).map((number) => t.send("mails", number)));

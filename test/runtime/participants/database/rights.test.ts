@@ -52,6 +52,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   );
   t.same(rows, [{ value: "2", to_regclass: null }], "tables that their owner has made in a schema of their own");
 
+  await owner.query("drop schema own cascade");
   await migrate(
     t,
     () => ({ orders: postgres(clerk) }),
