@@ -14,7 +14,8 @@ type Given<Type> = [Type][Type extends unknown ? 0 : never];
 
 /**
  * Wraps an SQLite file so that it can take part in transactions. Ayes opens the file with the SQLite library that the application
- * has loaded, or else with `better-sqlite3` or `node:sqlite`, and switches it to WAL mode.
+ * has loaded, or else with `better-sqlite3` or `node:sqlite`, and switches it to WAL mode. If the application has loaded several
+ * libraries, pass a function instead of the path.
  * SQLite cannot prepare transactions, so it is the deciding database
  * of each transaction that uses it. A transaction can include only one such database.
  *

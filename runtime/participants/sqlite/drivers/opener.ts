@@ -7,6 +7,7 @@ import { AyesError } from "../../../api/errors.js";
 import { Lazy } from "../../../async/lazy.js";
 import { tryOr } from "../../../support/thrown-values.js";
 import { clientNameOf, describeClient } from "../../database/application-transaction.js";
+import { markLibrary } from "./library-mark.js";
 
 /** The methods that connections of `better-sqlite3` and `node:sqlite` have in common. */
 export type SqliteDatabase = {
@@ -48,7 +49,7 @@ export function openerOf(file: unknown): Opener {
   }
   if (file === "" || file === ":memory:") throw new AyesError("invalid", `${WANTED}. ${IN_MEMORY}`);
   const path = resolve(file);
-  const chosen = new Lazy(async () => loadedDriver() ?? installedDriver());
+  const chosen = new Lazy(async () => loadedDriver(path) ?? installedDriver());
   const open = async (): Promise<SqliteDatabase> => {
     const Driver = await chosen.get();
     // SQLite would let every user read a new file. Its other files get the mode of this one. The driver reports a bad path.
@@ -79,17 +80,43 @@ function checked(open: () => SqliteDatabase | Promise<SqliteDatabase>): Opener {
   };
 }
 
-/** Two copies of SQLite in one process do not see each other's locks, so a library that the application has loaded comes first. */
-function loadedDriver(): Opens | undefined {
+/** Two copies of SQLite in one process do not see each other's locks, so Ayes must use the one with which the application opens the file. */
+function loadedDriver(file: string): Opens | undefined {
+  const [first, ...rest] = loadedLibraries();
+  const other = first && rest.find(({ Driver }) => !isSameLibrary(first.Driver, Driver));
+  if (!other) return first?.Driver;
+  const detail = `sqlite() cannot tell which library to use for ${file}, because this process has loaded ${first.name} and ${other.name}. Two libraries that open one file can corrupt it. Nothing was written`;
+  throw new AyesError("invalid", detail, {
+    next: "pass a function that opens the file with your application's library, as in sqlite(() => new Database(path))",
+  });
+}
+
+/** The name of a package is its folder, which tells two installed copies apart. */
+function loadedLibraries(): { name: string; Driver: Opens }[] {
   const load = createRequire(resolve("package.json"));
   const paths = Object.keys(load?.cache ?? {});
-  const loaded = (entry: string): Opens | undefined => {
-    const path = paths.find((one) => one.replaceAll("\\", "/").endsWith(`/node_modules/${entry}`));
-    return path === undefined ? undefined : load(path);
-  };
+  const loaded = (name: string, entry: string) =>
+    paths
+      .filter((path) => path.replaceAll("\\", "/").endsWith(`/node_modules/${name}${entry}`))
+      .map((path) => ({ name: path.slice(0, -entry.length), Driver: load(path) }));
   const builtIn: readonly string[] = Reflect.get(process, "moduleLoadList") ?? [];
-  const ofNode = builtIn.includes("NativeModule sqlite") ? load(NODE_SQLITE).DatabaseSync : undefined;
-  return loaded("better-sqlite3/lib/index.js") ?? ofNode ?? loaded("libsql/index.js");
+  const ofNode = builtIn.includes("NativeModule sqlite")
+    ? [{ name: NODE_SQLITE, Driver: load(NODE_SQLITE).DatabaseSync }]
+    : [];
+  return [...loaded("better-sqlite3", "/lib/index.js"), ...ofNode, ...loaded("libsql", "/index.js")];
+}
+
+/** Two packages can share their native code. A package that cannot open a database by default counts as another library. */
+function isSameLibrary(...drivers: [Opens, Opens]): boolean {
+  const [one, other] = drivers.map((Driver) =>
+    tryOr(undefined, () => {
+      const db = new Driver(":memory:");
+      const mark = markLibrary(db);
+      db.close();
+      return mark;
+    }),
+  );
+  return one !== undefined && one === other;
 }
 
 async function installedDriver(): Promise<Opens> {
