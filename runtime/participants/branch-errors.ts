@@ -3,6 +3,7 @@
 import { AyesError, asAyesError, because, reasonOf, type Why } from "../api/errors.js";
 import { compact } from "../support/defined-properties.js";
 import { ADAPTERS } from "./built-in-adapters.js";
+import type { KeptWrites } from "./database/branch.js";
 import { factsOf, named, namedError, unavailable, withinText } from "./error-labels.js";
 
 export function noResponse(label: string, waitedMs: number): AyesError {
@@ -57,6 +58,17 @@ export function joinedBefore(label: string, isolation: string | undefined): Ayes
 export function joinNotAwaited(name: string): AyesError {
   const detail = `the transaction function returned before t.join(${JSON.stringify(name)}) had resolved. Nothing was written`;
   return new AyesError("invalid", detail, { next: "await every call of t.join" });
+}
+
+/** `cause` is the error of the transaction function, if it has thrown one. */
+export function notRolledBack(label: string, { isCertain, table }: KeptWrites, cause: unknown): AyesError {
+  const where =
+    table === undefined ? "a non-transactional table (such as MyISAM or Aria)" : `the non-transactional table ${table}`;
+  const aborted = `the transaction was aborted${cause === undefined ? "" : ` (${asAyesError(cause).message})`}`;
+  const detail = `${aborted}, but ${label} ${isCertain ? "has" : "may have"} kept its changes to ${where}. Everything else was rolled back, and the transaction was not retried`;
+  const next =
+    "check those rows. Convert the table with ALTER TABLE ... ENGINE = InnoDB, or write to it outside the transaction function";
+  return Object.assign(new AyesError("invalid", detail, { next, ...because("ended-early") }), compact({ cause }));
 }
 
 export function alreadyEnded(): AyesError {

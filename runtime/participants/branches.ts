@@ -68,6 +68,9 @@ export class Branches {
   #stopKeepingAlive: (() => void) | undefined;
   #isOver = false;
   #isEnded = false;
+  #isAborted = false;
+  /** What the function has thrown. */
+  #thrown: unknown;
 
   /** `txn` is a new id, `leftMs` tells how long the transaction may still take, and `last` is the attempt before. */
   constructor(coordinator: Coordinator, txn: string, leftMs: () => number, last?: Branches) {
@@ -180,6 +183,7 @@ export class Branches {
    * failed with the error, only that participant is asked, because another one could mistake the error for its own.
    */
   explain(error: unknown): Why | undefined {
+    this.#thrown = error;
     const [own] = [...this.#begun].find(([, branch]) => branch.hasFailedWith?.(error)) ?? [];
     for (const name of own === undefined ? this.#joined.keys() : [own]) {
       const why = this.coordinator.explain(name, error);
@@ -251,7 +255,8 @@ export class Branches {
     this.#isEnded = true;
     return new TwoPhaseCommit(txn, [...this.#votersWith(keys), ...folders], {
       afterVotes: () => requireAllSent(this.#begun, (name) => coordinator.labelOf(name)),
-      afterEnd: (outcome, prepared) => {
+      afterEnd: (outcome, prepared, isAborted) => {
+        this.#isAborted = isAborted;
         this.isCommitted = outcome === "committed";
         coordinator.ended(txn, outcome, coordinator.judgesOf(prepared, this.#deciding?.member));
         coordinator.tell(txn, this.#steps);
@@ -260,10 +265,22 @@ export class Branches {
     });
   }
 
-  /** Rolls everything back, unless a commit has begun. Resolves when the locks of the branches are free. */
+  /**
+   * Rolls everything back, unless a commit has begun. Resolves when the locks of the branches are free. Rejects if an abort has left
+   * changes in a database, because a retry would repeat them, and an aborted result would deny them.
+   */
   end(): Promise<void> | undefined {
     this.close();
-    return this.isOpen ? this.#rollBack() : undefined;
+    return this.isOpen ? this.#rollBack() : this.#rejectKeptWrites();
+  }
+
+  #rejectKeptWrites(): Promise<never> | undefined {
+    if (!this.#isAborted) return undefined;
+    for (const [name, branch] of this.#begun) {
+      const kept = branch instanceof AdapterBranch && branch.keptWrites?.();
+      if (kept) return Promise.reject(errors.notRolledBack(this.coordinator.labelOf(name), kept, this.#thrown));
+    }
+    return undefined;
   }
 
   async #rollBack(): Promise<void> {
@@ -271,6 +288,8 @@ export class Branches {
     for (const { streams } of this.#gates) streams.endAfter(0);
     const [haveEnded] = await Promise.all([endAll(this.#votersWith(undefined), "aborted"), this.#deciding?.end()]);
     this.coordinator.ended(this.txn, haveEnded ? "aborted" : "unknown");
+    this.#isAborted = true;
+    return this.#rejectKeptWrites();
   }
 
   #votersWith(keys: KeysInBranch | undefined): Voter[] {

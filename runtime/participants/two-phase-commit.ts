@@ -31,7 +31,7 @@ type Hooks = {
   /** Is called after all have voted yes. Throws if the transaction must not commit. */
   afterVotes(): void;
   /** The outcome is `unknown` if any branch is left to recovery. */
-  afterEnd(outcome: Ending | "unknown", prepared: readonly string[]): Promise<void> | undefined;
+  afterEnd(outcome: Ending | "unknown", prepared: readonly string[], isAborted: boolean): Promise<void> | undefined;
 };
 
 export class TwoPhaseCommit {
@@ -72,7 +72,8 @@ export class TwoPhaseCommit {
     const haveEnded = this.#prepared.length === 0 || (await endAll(this.#prepared, decision.outcome));
     // A notification must not arrive before the rows that it announces are visible.
     if (this.#unchanged.length > 0) await this.#release(decision.outcome);
-    const ending = this.#hooks?.afterEnd(haveEnded ? decision.outcome : "unknown", this.prepared);
+    const isAborted = decision.outcome === "aborted";
+    const ending = this.#hooks?.afterEnd(haveEnded ? decision.outcome : "unknown", this.prepared, isAborted);
     if (ending) await ending;
     return decision;
   }
@@ -83,9 +84,10 @@ export class TwoPhaseCommit {
 
   /** Phase two after an error, which it rethrows. It rolls back only if the error proves that no decision was written. */
   readonly fail = async (error: unknown): Promise<never> => {
-    await endAll(this.#prepared, asAyesError(error).definite ? "aborted" : "unknown");
+    const isAborted = asAyesError(error).definite;
+    await endAll(this.#prepared, isAborted ? "aborted" : "unknown");
     await this.#release("aborted");
-    await this.#hooks?.afterEnd("unknown", []);
+    await this.#hooks?.afterEnd("unknown", [], isAborted);
     throw error;
   };
 

@@ -9,6 +9,9 @@ import type { Gate } from "./statement-gate.js";
 export type KeyStatements = readonly Statement[] | Closing;
 type Appended<Last> = { last: Last; take(rows: readonly Row[]): void };
 
+/** Changes to a non-transactional table, which a rollback does not undo. `table` is known if a statement has named it. */
+export type KeptWrites = { isCertain: boolean; table: string | undefined };
+
 export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonly Statement[]> implements KeyBranch {
   readonly handle: Handle;
   /** What all statements of the transaction function pass. */
@@ -21,6 +24,9 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
   }
 
   abstract ask(statements: readonly Statement[]): Promise<readonly Row[]>;
+
+  /** What the branch has left in the database. It may be called only after an abort. */
+  keptWrites?(): KeptWrites | undefined;
 
   /** Sends a statement that has no effect, for a database that ends idle transactions. */
   protected heartbeat?(): Promise<unknown>;

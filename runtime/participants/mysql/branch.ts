@@ -2,7 +2,7 @@
 
 import type { CustomBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
-import { type KeyStatements, PreparingBranch } from "../database/branch.js";
+import { type KeptWrites, type KeyStatements, PreparingBranch } from "../database/branch.js";
 import type { NamedBranch } from "../database/branch-name.js";
 import type { Statement } from "../database/fragment.js";
 import type { Vote } from "../vote.js";
@@ -33,6 +33,10 @@ export class MysqlBranch extends PreparingBranch<object> implements CustomBranch
 
   get hasWritten(): boolean {
     return this.#connection.guarded.writes === "something";
+  }
+
+  override keptWrites(): KeptWrites | undefined {
+    return this.#connection.guarded.warnings.keptWrites;
   }
 
   protected override heartbeat(): Promise<unknown> {

@@ -1,6 +1,7 @@
 /** Finds what keeps a server of MariaDB or MySQL from taking part, or weakens its promises, and says what to change. */
 
 import type { Finding } from "../../api/participants.js";
+import type { Server } from "./connection.js";
 import type { DriverConnection } from "./drivers/pools.js";
 import { numberOf, SERVER_ERRORS } from "./errors.js";
 
@@ -12,11 +13,19 @@ const NAMED_MOST = 5;
 
 type Settings = Partial<Record<(typeof SETTINGS)[number], string>>;
 
-export async function findingsOf(connection: DriverConnection, role: "prepares" | "decides"): Promise<Finding[]> {
+export function findingsOf(server: Server, role: "prepares" | "decides"): Promise<Finding[]> {
+  return server.use((connection) => findingsIn(server, connection, role));
+}
+
+async function findingsIn(
+  server: Server,
+  connection: DriverConnection,
+  role: "prepares" | "decides",
+): Promise<Finding[]> {
   const names = SETTINGS.map((name) => `'${name}'`).join(", ");
   const rows = await connection.ask(`show global variables where variable_name in (${names})`);
   const settings = Object.fromEntries(rows.map(([name, value]) => [String(name), String(value)])) as Settings;
-  const found = [flushOf(settings), logOf(settings), await tablesOf(connection), await formatOf(connection)];
+  const found = [flushOf(settings), logOf(settings), await tablesOf(server, connection), await formatOf(connection)];
   if (role === "prepares") {
     found.push(ageOf(settings), clusterOf(settings), replicasOf(settings), await rightsOf(connection));
   }
@@ -110,10 +119,11 @@ async function rightsOf(connection: DriverConnection): Promise<Finding | undefin
   }
 }
 
-async function tablesOf(connection: DriverConnection): Promise<Finding | undefined> {
+async function tablesOf(server: Server, connection: DriverConnection): Promise<Finding | undefined> {
   const rows = await connection.ask(`select tables.table_name, tables.engine from information_schema.tables as tables
     join information_schema.engines as engines on engines.engine = tables.engine
     where tables.table_schema = database() and tables.table_type = 'BASE TABLE' and engines.transactions = 'NO'`);
+  server.nonTransactionalTables = new Set(rows.map(([name]) => String(name).toLowerCase()));
   if (rows.length === 0) return undefined;
   const named = rows.slice(0, NAMED_MOST).map(([name, engine]) => `${name} (${engine})`);
   const more = rows.length > NAMED_MOST ? ` and ${rows.length - NAMED_MOST} more` : "";

@@ -34,6 +34,8 @@ const FIND_SNAPSHOT_SETTING = `set statement sql_select_limit = 1, sql_big_selec
 export class Server {
   /** Only keys and jobs make large statements, so the key tables read this setting. */
   packetBytes: number = Number.POSITIVE_INFINITY;
+  /** The check at startup sets these names, in lower case. */
+  nonTransactionalTables: ReadonlySet<string> = new Set();
   readonly openTransactions: OpenTransactions = new OpenTransactions();
   readonly #idle: IdleConnections;
   readonly #pool: DriverPool;
@@ -108,6 +110,7 @@ export class Server {
       this.#databaseTag ||= tagOf(Number(ignoresCase) > 0 ? name.toLowerCase() : name);
     }
     const product = await this.productOf(connection);
+    connection.guarded.warnings.tables = this.nonTransactionalTables;
     const ask = naming(connection);
     return {
       ...connection,

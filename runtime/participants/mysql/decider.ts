@@ -119,7 +119,7 @@ export class MysqlDecider implements DecidingAdapter<object> {
   }
 
   check(): Promise<Finding[]> {
-    return this.#server.use((connection) => findingsOf(connection, "decides"));
+    return findingsOf(this.#server, "decides");
   }
 
   isExhausted(): boolean {

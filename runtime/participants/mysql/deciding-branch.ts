@@ -6,7 +6,7 @@
 import { AyesError, because } from "../../api/errors.js";
 import type { BranchOptions, DecidingBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
-import { AdapterBranch } from "../database/branch.js";
+import { AdapterBranch, type KeptWrites } from "../database/branch.js";
 import { committedText, OLDEST_S } from "../database/decision-rows.js";
 import type { Statement } from "../database/fragment.js";
 import type { Connection } from "./connection.js";
@@ -76,6 +76,9 @@ export class MysqlDecidingBranch extends AdapterBranch<object> implements Decidi
       this.appended?.take(rows);
       return "committed";
     } catch (error) {
+      // Closing the connection rolls back too, but without the warning about non-transactional tables.
+      if (isRefusal(error) && connection.guarded.warnings.hasStatements)
+        await connection.send(["rollback"]).catch(() => undefined);
       // Closed, it commits nothing that it has not committed already.
       this.#leave("destroy");
       const ending = isRefusal(error) ? "aborted" : await verdict().catch(() => "unknown" as const);
@@ -86,6 +89,10 @@ export class MysqlDecidingBranch extends AdapterBranch<object> implements Decidi
       if (number === SERVER_ERRORS.noSavepoint && explain(failure)) throw failure;
       throw REFUSALS[number]?.(txn) ?? error;
     }
+  }
+
+  override keptWrites(): KeptWrites | undefined {
+    return this.#parts.connection.guarded.warnings.keptWrites;
   }
 
   protected override heartbeat(): Promise<unknown> {

@@ -49,7 +49,7 @@ export class MysqlParticipant extends AdapterParticipant<object> implements Prep
   }
 
   async check(): Promise<Finding[]> {
-    const found = await this.#server.use((connection) => findingsOf(connection, "prepares"));
+    const found = await findingsOf(this.#server, "prepares");
     return (await this.#server.resets()) ? [RESETS, ...found] : found;
   }
 }

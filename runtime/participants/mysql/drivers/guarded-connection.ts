@@ -13,6 +13,7 @@ import { type Call, lend, type Refuse } from "../../database/lent-connection.js"
 import { endsTransaction, Gate, refused } from "../../database/statement-gate.js";
 import { TOKENS } from "../dialect.js";
 import { explain, noteBeforeDeadline } from "../errors.js";
+import type { RollbackWarnings } from "./rollback-warnings.js";
 
 const IGNORED = ["release", "end", "close", "destroy", Symbol.dispose, Symbol.asyncDispose];
 /** By which mysql2 gives the same connection or statement with callbacks, or with promises. */
@@ -42,6 +43,7 @@ type Writes = "nothing" | "counted" | "something";
 export class GuardedConnection {
   readonly gate = new Gate(TOKENS);
   readonly handle: object;
+  readonly warnings: RollbackWarnings;
   readonly #cutOff: () => boolean;
   #writes: Writes = "nothing";
   #note: (() => Promise<unknown>) | undefined;
@@ -49,7 +51,8 @@ export class GuardedConnection {
   #until = 0;
 
   /** `cutOff` closes the connection, unless it is back in its pool. It then returns false. */
-  constructor(connection: object, cutOff: () => boolean) {
+  constructor(connection: object, cutOff: () => boolean, warnings: RollbackWarnings) {
+    this.warnings = warnings;
     this.#cutOff = cutOff;
     const ways = { ignored: IGNORED, forms: FORMS, statements: STATEMENTS, call: this.#call, refuse };
     this.handle = lend(connection, { gate: this.gate, ...ways });
@@ -89,13 +92,14 @@ export class GuardedConnection {
     const [asked, ...more] = verb === undefined ? given : [verb, ...given];
     const isQuery = verb !== undefined || QUERIES.includes(method);
     this.#requireHarmless(method, asked);
+    if (!FORMS.includes(String(method))) this.warnings.noteStatement(textOf(asked));
     if (this.#writes === "nothing" && !FORMS.includes(String(method))) this.#begin(isQuery ? textOf(asked) : undefined);
     const driver = Reflect.get(form, verb === undefined ? method : "query", form);
     const passed = isQuery ? [this.#rewritten(asked), ...more.map(this.#noting)] : given;
     const send = (all: readonly unknown[]): unknown => Reflect.apply(driver, form, all);
     const answer = isQuery || SENDS.includes(method) ? this.gate.expectCallback(passed, send) : send(passed);
     if (!(answer instanceof Promise)) return this.#withStreams(method, answer);
-    this.gate.note(answer).then(isQuery ? this.#look : undefined, this.#noteTime);
+    this.gate.note(answer).then(isQuery ? this.#look : undefined, this.#noteError);
     return noticing(answer, this.gate.failedStatements);
   };
 
@@ -127,13 +131,15 @@ export class GuardedConnection {
     return answer;
   }
 
-  readonly #noteTime = (error: unknown): void => {
-    if (error && performance.now() < this.#until) noteBeforeDeadline(error);
+  readonly #noteError = (error: unknown): void => {
+    if (!error) return;
+    if (performance.now() < this.#until) noteBeforeDeadline(error);
+    this.warnings.noteFailure(error);
   };
 
   readonly #noting = (given: unknown): unknown => {
     if (typeof given !== "function") return given;
-    const note = this.#noteTime;
+    const note = this.#noteError;
     return function (this: unknown, error: unknown, ...results: unknown[]): unknown {
       note(error);
       return given.call(this, error, ...results);

@@ -10,6 +10,7 @@ import { type Closable, type SpareSource, sparing } from "../../database/reserve
 import type { Abandoned } from "../../database/watchdog.js";
 import { GuardedConnection } from "./guarded-connection.js";
 import { copyOf, databaseOptionOf, MysqlWatchdog } from "./mysql-watchdog.js";
+import { RollbackWarnings } from "./rollback-warnings.js";
 
 export type DriverConnection = {
   /** A short random name that a connection keeps for as long as it lives. */
@@ -199,17 +200,15 @@ function ofMysql2(driven: Driven, hasCallbacks: boolean, watchdog: MysqlWatchdog
   const key = driven.connection ?? driven;
   // Older versions show the flags only in the answer to a statement without rows.
   let status = (propertyAt(key, "_command") ? undefined : propertyAt(key, "serverStatus")) as number | undefined;
-  const { cutOff, ...watched } = watchdog.watch(driven, async (sql) => {
+  const watched = watch(driven, own, watchdog, async (sql) => {
     const [result] = (await driven.query({ ...FORM, sql })) as unknown[];
     status = propertyAt(result, "serverStatus") as number | undefined;
-    return rowsIn(result);
+    return result;
   });
-  const guarded = new GuardedConnection(own, cutOff);
   return {
     owner: ownerOf(key),
     key,
     status: () => status,
-    guarded,
     configuredDatabase: () => databaseOptionOf(driven),
     ...watched,
   };
@@ -220,16 +219,38 @@ async function askMysql2(driven: Driven, sql: string): Promise<readonly Row[]> {
 }
 
 function ofMariadb(driven: Driven, watchdog: MysqlWatchdog): DriverConnection {
-  const { cutOff, ...watched } = watchdog.watch(driven, async (sql) => rowsIn(await driven.query({ ...FORM, sql })));
-  const guarded = new GuardedConnection(driven, cutOff);
+  const watched = watch(driven, driven, watchdog, (sql) => driven.query({ ...FORM, sql }));
   return {
     owner: ownerOf(driven.info ?? driven),
     key: driven.info ?? driven,
     status: () => propertyAt(driven.info, "status") as number | undefined,
-    guarded,
     configuredDatabase: () => databaseOptionOf(driven),
     ...watched,
   };
+}
+
+type Watched = Pick<DriverConnection, "ask" | "release" | "destroy" | "guarded">;
+
+/** `own` is the form of the connection that the transaction function gets. `query` resolves with the driver's result. */
+function watch(
+  driven: Driven,
+  own: object,
+  watchdog: MysqlWatchdog,
+  query: (sql: string) => Promise<unknown>,
+): Watched {
+  const warnings: RollbackWarnings = new RollbackWarnings((sql) => watched.ask(sql));
+  const { cutOff, ...watched } = watchdog.watch(driven, async (sql) => {
+    try {
+      const result = await query(sql);
+      const reading = warnings.noteResult(sql, result);
+      if (reading) await reading;
+      return rowsIn(result);
+    } catch (error) {
+      warnings.noteFailure(error);
+      throw error;
+    }
+  });
+  return { ...watched, guarded: new GuardedConnection(own, cutOff, warnings) };
 }
 
 const owners = new WeakMap<object, string>();
