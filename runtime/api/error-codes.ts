@@ -308,7 +308,7 @@ export const HANDLING: Readonly<Record<Reason, Handling> & Partial<Record<ErrorC
   "read-only": { lasts: "minutes" },
   // A call fails at once, because its caller may hold that transaction open. Watches and workers wait for its end.
   "open-transaction": { lasts: "minutes" },
-  // SQL that slips its own COMMIT past an adapter commits what came before it. A retry would commit that again.
+  // SQL that slips its own COMMIT past an adapter commits what came before it, and a MyISAM table keeps its rows. A retry would repeat that.
   "ended-early": { mayHaveWritten: true },
   // This is our own limit. When the limit was the application's, its error is thrown as it is.
   "statement-timeout": { lasts: "moment" },

@@ -144,7 +144,11 @@ const withJson = (operation: string, trials: Record<string, Trial>) =>
 /** A name without an operation stands for that parameter in every other operation. The test has the trials that need a stalled node. */
 export const TRIALS: Record<string, Trial> = {
   id,
-  "idempotency-key": id,
+  "idempotency-key": {
+    ...id,
+    see: async ({ body }, cluster) =>
+      body.id === `id-${serial}` || (await cluster.outcome(`id-${serial}`)).txn === body.txn,
+  },
   key: status('"k"', 200, 400),
   protocol: {
     ...{ value: "3pc", gives: "3pc", otherwise: "2pc", default: "the protocol of the cluster" },
@@ -161,6 +165,10 @@ export const TRIALS: Record<string, Trial> = {
       );
       return (await cluster.get("k", GENEROUS)).value === undefined;
     },
+  },
+  expiresAt: {
+    ...{ value: "1", gives: true, otherwise: false },
+    see: async (_, cluster) => (await cluster.get("k", GENEROUS)).value === undefined,
   },
   existed: { value: "true", see: ({ body }) => body.existed, gives: true, otherwise: undefined },
   ...withJson("scan", SCAN),

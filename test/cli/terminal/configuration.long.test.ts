@@ -107,6 +107,9 @@ t.test("a cluster is opened as files and variables say", async (t) => {
   const { out } = await runAyes(folder, ["status", "--json"], { ...env, AYES_URL: url });
   t.match(JSON.parse(out), { data: join(folder, "small"), nodes: [{ id: "c1" }, { id: "n1" }] });
   t.equal(await stop(), 0);
-  // `ayes` opens the same one.
-  t.match(await runAyes(folder, ["-e", "put a 1"], { ...env, AYES_URL: "", AYES_CONFIG: "small.conf" }), { code: 0 });
+  // `ayes` opens the same one, unless a file names a URL too.
+  const put = () => runAyes(folder, ["-e", "put a 1"], { ...env, AYES_URL: "", AYES_CONFIG: "small.conf" });
+  t.match(await put(), { code: 2, err: /would not go to the URL from .*ayesrc/ });
+  for (const place of [folder, home]) rmSync(join(place, ".ayesrc"), { force: true });
+  t.match(await put(), { code: 0 });
 });
