@@ -37,7 +37,7 @@ export function resultIn(stored: Encoded | undefined): Pick<JobInfo, "result" | 
 }
 
 export function isUnstorable(stored: Encoded | true | undefined): stored is string {
-  return typeof stored === "string" && stored.startsWith(`{"${UNSTORABLE}":"`);
+  return typeof stored === "string" && stored.startsWith(`{"${UNSTORABLE}":"`) && "resultError" in resultIn(stored);
 }
 
 /** The error for a caller or a parent that reads a result which could not be stored. */
