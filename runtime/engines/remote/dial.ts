@@ -140,10 +140,11 @@ async function refusalIn(url: URL, response: IncomingMessage): Promise<AyesError
       text += String(chunk);
       if (text.length > REFUSAL_MOST) break;
     }
-    const { error } = JSON.parse(text) as { error?: { code: unknown; message: unknown } };
+    const { error } = JSON.parse(text) as { error?: { code: unknown; message: unknown; next: unknown } };
     // A request without its header `upgrade` is one for a page that there is not.
     if (error?.code === "not-found") return noCluster(url, NO_UPGRADE, FORWARD_UPGRADE);
-    if (isErrorCode(error?.code) && typeof error.message === "string") return new AyesError(error.code, error.message);
+    if (isErrorCode(error?.code) && typeof error.message === "string")
+      return new AyesError(error.code, error.message, typeof error.next === "string" ? { next: error.next } : {});
   } catch {
     // Answers that are cut off or no JSON are not from a cluster.
   } finally {

@@ -11,7 +11,7 @@ import { LINK_NAME, LINK_PATH } from "../../../../runtime/engines/remote/wire-fo
 import { LINE_NAME, LINE_PATH, type Line } from "../../../../runtime/network/connection.js";
 import { canNameUsers, LocalUsers } from "../../../../runtime/server/access/local-users.js";
 import { addToken, allowAnonymous } from "../../../../runtime/server/access/token-desk.js";
-import { runAyes, startAyes } from "../../../cli/ayes.js";
+import { MAIN, runAyes, startAyes } from "../../../cli/ayes.js";
 import { connect, open, serve } from "../../../fixture.js";
 import { installDriver } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -53,6 +53,15 @@ t.test("a cluster's server", { skip: NOT_ROOT }, async (t) => {
 
   t.same([await statuses(), required], [[401, 401, 401, 401, 401], ["user"]]);
   t.match(await asOther(url, "/v1/keys/salary"), /ayes token add.*--allow-anonymous/);
+  const command = (...words: string[]) =>
+    promisify(execFile)(process.execPath, [MAIN, ...words], { uid: 65_534, cwd: "/", env: { HOME: "/" } });
+  const skip = await command("--version").then(
+    () => false,
+    () => "another user may not run this checkout",
+  );
+  await t.test("a command", { skip }, (t) =>
+    t.rejects(command("get", "salary", "--url", url), { message: /ayes token add.*--allow-anonymous/s }),
+  );
   for (const path of ["/healthz", "/readyz"]) t.match(await asOther(url, path), /^HTTP\S+ 200/);
   t.equal((await fetch(`${url}/v1/keys/salary`)).status, 200);
   await using own = await connect(url);
