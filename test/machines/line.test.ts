@@ -58,7 +58,7 @@ t.test("a handshake of another protocol is refused with the releases of both mac
   const nodes = { cluster: "abc", source: "A", target: "B" };
   t.throws(() => readGreeting({ ...nodes, version: 2 }), {
     code: "other-version",
-    message: contains(`A runs another release of Ayes (protocol 2), but B runs Ayes ${VERSION} (protocol 4). Install`),
+    message: contains(`A runs another release of Ayes (protocol 2), but B runs Ayes ${VERSION} (protocol 5). Install`),
   });
   t.throws(() => readGreeting({ ...nodes, version: 3, release: "0.11.0" }), {
     message: contains("A runs Ayes 0.11.0 (protocol 3), but B"),

@@ -14,7 +14,7 @@ async function main() {
   const cluster = await connect(process.argv[2]);
   const { outcome } = await cluster.put("a", 1);
   await cluster.constrain("orders/", { shape: { type: "object" } });
-  const misfit = await cluster.put("orders/1", 7);
+  const misfit = await cluster.put("orders/1", 7).catch((thrown) => thrown);
   const dashboard = cluster.dashboard({ authorize: () => true });
   const page = await dashboard(new Request("http://shop.test/", { headers: { accept: "text/html" } }));
   const [, script] = /src="\\.([^"]+)"/.exec(await page.text());
@@ -60,7 +60,7 @@ t.test("with an OpenTelemetry SDK, it sends a job and records its span", async (
   const contents = `import { connect } from './bundled/runtime-client.js';
     import { keepSpans } from './test/runtime/engines/cluster/tracing/span-keeper.js';
     const spans = keepSpans();
-    connect(process.argv[2]).then(async (app) => {
+    connect(process.argv[2], { aborts: "return" }).then(async (app) => {
       console.log((await app.send("mails", 1)).outcome, spans[0].name);
       await app.close();
     });`;

@@ -29,7 +29,7 @@ async function serverOf(t: Test, folder: string, data = temporaryFolder(t), port
 
 async function answersOf(folder: string, url: string): Promise<unknown> {
   const library: typeof Ayes = await import(pathToFileURL(`${folder}/dist/bundled/runtime-client.js`).href);
-  const app = await generous(library.connect)(url);
+  const app = await generous(library.connect)(url, { aborts: "return" });
   const codeOf = (error: Ayes.AyesError) => error.code;
   try {
     // Every release accepts this range, which has all keys.

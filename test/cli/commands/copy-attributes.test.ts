@@ -19,6 +19,7 @@ import { Landing } from "../../../cli/statements/families/files/landing.js";
 import { Outbox } from "../../../cli/statements/families/files/outbox.js";
 import { Transfer } from "../../../cli/statements/families/files/transfer.js";
 import { uploadFolder } from "../../../cli/statements/families/files/upload.js";
+import { allowAnonymous } from "../../../runtime/server/access/token-desk.js";
 import { open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
@@ -27,6 +28,8 @@ import { contentsIn, contentsOf, make } from "../folders.js";
 
 const folder = temporaryFolder(t);
 const cluster = await open({ temporary: true, replicas: 1 });
+// Some commands run as another user.
+await allowAnonymous((await cluster.status()).data);
 const serving = await serve(cluster);
 t.teardown(async () => {
   await serving.close();
