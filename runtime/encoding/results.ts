@@ -5,7 +5,7 @@ import type { OutcomeReport, Page, Values } from "../../actors/message.js";
 import { isTimeOrdered } from "../../actors/outcomes/forgotten-ids.js";
 import type { NodeId, Position, Stored, TransactionStatus, TxnId } from "../../actors/transaction.js";
 import { ERRORS } from "../api/error-codes.js";
-import { AyesError, type Why } from "../api/errors.js";
+import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import type { OutcomeAnswer, Result } from "../api/operations.js";
 import { passId } from "./ids.js";
 import { positionText } from "./positions.js";
@@ -120,6 +120,15 @@ export function readOf(
 /** Only its coordinator knows the outcome of a transaction. */
 export function isDown(node: NodeId): AyesError {
   return new AyesError("unavailable", `coordinator ${node} is down`, { node });
+}
+
+/**
+ * Whether a lookup of an outcome has failed only for its coordinator. A replica has then never seen the id, which has no idempotency record
+ * either. Every commit reaches the replicas, so nothing has committed under that id.
+ */
+export function lacksOnlyCoordinator(error: unknown): boolean {
+  const { node, detail } = asAyesError(error).why;
+  return node !== undefined && detail === isDown(node).why.detail;
 }
 
 /** The result of a repeated transaction whose staged content is no longer available. Throws `otherwise` if the id is unused. */

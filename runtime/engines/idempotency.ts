@@ -24,11 +24,11 @@ export const RETENTION_MS = 24 * 60 * 60 * 1000;
 /** The HTTP header `Idempotency-Key` of one client. */
 export type HeaderKey = {
   key: string;
-  /** Covers the name of the client's token and the key. It is the id in the record of a transaction function. */
+  /** Covers the name of the client's token and the key. It is the id in the record of a job. */
   digest: string;
-  /** The id in the record of a write: the digest, or the key itself if the client has no token. */
+  /** The id in any other record: the digest, or the key itself if the client has no token. */
   writeId: string;
-  /** The fingerprint of a request that runs as `transaction`. */
+  /** The fingerprint of a job. */
   call?: number;
   /** Whether the checks follow from a read, so that a repetition has other ones. */
   ignoresChecks?: boolean;

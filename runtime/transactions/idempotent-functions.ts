@@ -5,7 +5,7 @@ import { LIMITS } from "../api/limits.js";
 import type { ReadResult } from "../api/reads.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { madeAt } from "../encoding/ids.js";
-import { type FunctionCall, functionRecord, idReused, RETENTION_MS } from "../engines/idempotency.js";
+import { type FunctionCall, functionRecord, headerKeyIn, idReused, RETENTION_MS } from "../engines/idempotency.js";
 import { settledResult } from "../jobs/job-draft.js";
 import { describe } from "../support/json-shape.js";
 import { requireRecord } from "../validation/options.js";
@@ -76,7 +76,7 @@ async function once<T>(run: Run, work: Work<T>, { id, keepMs, call, ...options }
     if (earlier.value instanceof Uint8Array)
       return { earlier, called: (await t.get(functionRecord.callKeyOf(id))).value ?? {} };
     if (earlier.value !== undefined) return { earlier, called: earlier.value };
-    if (Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
+    if (!headerKeyIn(options) && Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
     const record = functionRecord.encode(await settledResult(t, work), call);
     const expiry = { ttlMs: keepMs + MARGIN_MS };
     t.put(key, record, expiry);

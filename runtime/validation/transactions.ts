@@ -148,10 +148,10 @@ export function checkChecks(checks: unknown, name = "checks"): CoreCheck[] {
   });
 }
 
-/** Ayes appends up to two entries for an idempotency record, which do not count towards the limits. */
+/** Ayes appends up to three entries for an idempotency record, which do not count towards the limits. */
 function countedIn(list: readonly unknown[]): number {
   let counted = list.length;
-  while (counted > list.length - 2 && isRecordKey(Object(list[counted - 1]).key)) counted -= 1;
+  while (counted > list.length - 3 && isRecordKey(Object(list[counted - 1]).key)) counted -= 1;
   return counted;
 }
 

@@ -6,7 +6,7 @@ import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
-import { refuse, resultOfEarlier } from "../../encoding/results.js";
+import { lacksOnlyCoordinator, refuse, resultOfEarlier } from "../../encoding/results.js";
 import type { ContentOf } from "../../validation/file-operations.js";
 import { checkId } from "../../validation/transactions.js";
 import type { ClusterAdmin, ClusterEngine } from "../engine.js";
@@ -103,7 +103,14 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   async outcome(txn: string): Promise<OutcomeAnswer> {
-    return outcomeWithSends(checkId(txn), async () => withRecords(await this.#outcome(txn), this));
+    const withoutCoordinator = async (error: unknown): Promise<OutcomeAnswer> => {
+      const recorded = lacksOnlyCoordinator(error) && (await withRecords({ outcome: "not-found", txn }, this));
+      if (!recorded || recorded.outcome === "not-found") throw error;
+      return recorded;
+    };
+    return outcomeWithSends(checkId(txn), () =>
+      this.#outcome(txn).then((known) => withRecords(known, this), withoutCoordinator),
+    );
   }
 
   async #outcome(txn: string): Promise<OutcomeAnswer> {

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { asAyesError, isTransient, type Why } from "../../api/errors.js";
 import type { OutcomeAnswer } from "../../api/operations.js";
 import { type Deadline, TIMED_OUT, within } from "../../async/deadline.js";
+import { lacksOnlyCoordinator } from "../../encoding/results.js";
 import type { Engine } from "../../engines/engine.js";
 import { functionRecord, type HeaderKey, sqlRecord } from "../../engines/idempotency.js";
 import { retryBackoffMs } from "../../engines/retries.js";
@@ -26,8 +27,9 @@ const LATE: Why = { code: "timeout", detail: "Ayes could not find out in time wh
 /** How long a lookup may take at least. An abort, which is followed by a lookup, often arrives at the deadline. */
 const LOOKUP_MS = 1000;
 
-export function recordsOf({ writeId, digest }: HeaderKey): [ofWrite: string, ofFunction: string] {
-  return [sqlRecord.keyOf(writeId), functionRecord.keyOf(digest)];
+/** The records that exclude each other: of a write, of a deletion with `existed`, and of a job. */
+export function recordsOf({ writeId, digest }: HeaderKey): string[] {
+  return [sqlRecord.keyOf(writeId), ...[...new Set([writeId, digest])].map(functionRecord.keyOf)];
 }
 
 /** Resolves with undefined if the key is unused. Without `asksForId`, it reads only the records. */
@@ -47,21 +49,25 @@ export async function useOf(
     const use = await within(deadlineMs, looking);
     if (use === TIMED_OUT) return { by: "unknown", why: LATE };
     const backoffMs = retryBackoffMs(tries);
-    if (use?.by !== "unknown" || !isTransient(use.why, "moment") || backoffMs >= deadline.patienceMs()) return use;
+    if (!mayPass(use) || backoffMs >= deadline.patienceMs()) return use;
     await sleep(backoffMs);
   }
 }
 
+function mayPass(use: Use | undefined): boolean {
+  return use?.by === "unknown" && (use.why === RUNNING || isTransient(use.why, "moment"));
+}
+
 async function byRecord(engine: Engine, header: HeaderKey, deadlineMs: number): Promise<Use | undefined> {
-  const { key, digest } = header;
-  const [ofWrite, ofFunction] = recordsOf(header);
-  const keys = [ofFunction, ofWrite, functionRecord.keyOf(key), sqlRecord.keyOf(key)];
+  const ids = [header.digest, header.key];
+  const keys = ids.flatMap((id) => [functionRecord.keyOf(id), sqlRecord.keyOf(id)]);
   const { entries } = await engine.snapshot({ keys }, { deadlineMs });
   const index = entries.findIndex(({ version }) => version !== undefined);
   const { value, version } = entries[index] ?? {};
   if (version === undefined) return undefined;
-  if (index % 2 === 1) return { by: "write", fingerprint: value, txn: version };
-  return { by: "function", id: index === 0 ? digest : key };
+  return index % 2 === 1
+    ? { by: "write", fingerprint: value, txn: version }
+    : { by: "function", id: ids[index / 2] as string };
 }
 
 /** A commit under another id has a record, which is newer than the snapshot, and which the checks of the attempt will find. */
@@ -71,10 +77,8 @@ function byId(known: OutcomeAnswer, { key }: HeaderKey): Use | undefined {
   return known.outcome === "committed" && known.txn === key ? { by: "id" } : undefined;
 }
 
-/** If only the coordinator is down, a replica has said that it has never seen the id. Every commit reaches the replicas. */
 function withoutOutcome(error: unknown): Use | undefined {
-  const { why } = asAyesError(error);
-  return why.code === "unavailable" && why.node !== undefined ? undefined : { by: "unknown", why };
+  return lacksOnlyCoordinator(error) ? undefined : { by: "unknown", why: asAyesError(error).why };
 }
 
 /** A client whose token has prefixes gets `forbidden`, because it has no access to the records. */

@@ -12,14 +12,7 @@ import type { FunctionOptions, FunctionResult, TransactionFunction } from "../..
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { Engine } from "../../engines/engine.js";
-import {
-  FROM_HEADER,
-  type HeaderKey,
-  idReused,
-  inPastTense,
-  RETENTION_MS,
-  sqlRecord,
-} from "../../engines/idempotency.js";
+import { type HeaderKey, idReused, inPastTense, RETENTION_MS, sqlRecord } from "../../engines/idempotency.js";
 import { SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { ULID } from "../../validation/names.js";
 import { checkDeadline, checkOptions, checkTransaction } from "../../validation/transactions.js";
@@ -63,11 +56,10 @@ export class KeyedWrites {
       if (turn && (await within(deadline.patienceMs(), turn)) === TIMED_OUT) return unknown(header, RUNNING);
       const earlier = await this.#earlier(write);
       if (earlier) return earlier;
-      const [key, ofFunction] = recordsOf(header);
       const result = await send(
-        [...operations, recordAt(key, fingerprint)],
+        [...operations, recordAt(sqlRecord.keyOf(header.writeId), fingerprint)],
         { ...options, deadlineMs: deadline.deadlineMs },
-        [key, ofFunction].map(isAbsent),
+        recordsOf(header).map(isAbsent),
       );
       // Another process may have committed the key meanwhile.
       return (result.outcome === "aborted" && (await this.#earlier(write, false))) || result;
@@ -80,17 +72,19 @@ export class KeyedWrites {
   async transaction<T>(
     header: HeaderKey,
     work: TransactionFunction<T>,
-    { [FROM_HEADER]: _, ...options }: FunctionOptions & { [FROM_HEADER]?: HeaderKey },
+    options: FunctionOptions,
     run: Run<T>,
   ): Promise<FunctionResult<T>> {
     const use = await useOf(this.#engine, header, new Deadline(checkDeadline(options.deadlineMs)), true);
     if (use?.by === "unknown") return { ...unknown(header, use.why), attempts: 0 };
     if (use && use.by !== "function") throw idReused(header.key);
     const once: TransactionFunction<T> = async (t) => {
-      if ((await t.get(sqlRecord.keyOf(header.writeId))).version !== undefined) throw idReused(header.key);
+      if ((await t.read(recordsOf(header))).some(({ version }) => version !== undefined)) throw idReused(header.key);
       return work(t);
     };
-    return run(once, { ...options, id: use?.id ?? header.digest }).catch((error: unknown) => {
+    // The handler of a job may use the job's id, which can be the key, for a function of its own.
+    const id = use?.id ?? (header.call === undefined ? header.writeId : header.digest);
+    return run(once, { ...options, id }).catch((error: unknown) => {
       throw asAyesError(error).code === "id-reused" ? idReused(header.key) : error;
     });
   }

@@ -1,10 +1,12 @@
 /** Reads the header `Idempotency-Key`, and keeps the keys of different tokens apart. */
 
 import type { IncomingMessage } from "node:http";
+import { AyesError, asAyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import type { OutcomeAnswer, TransactOptions } from "../../../api/operations.js";
 import type { ReturningStore } from "../../../api/store.js";
 import { sha256 } from "../../../encoding/file-contents.js";
+import { lacksOnlyCoordinator } from "../../../encoding/results.js";
 import { FROM_HEADER, type HeaderKey } from "../../../engines/idempotency.js";
 import type { Request } from "./request.js";
 
@@ -40,10 +42,20 @@ export function withIdempotencyKey(request: Request, options: TransactOptions, i
 /** The outcome of a transaction id, or else of the request that has used it as an idempotency key. */
 export async function outcomeOf(store: Pick<ReturningStore, "outcome">, header: HeaderKey): Promise<OutcomeAnswer> {
   const { key, digest } = header;
-  const ofId = await store.outcome(key);
-  if (ofId.outcome === "committed" || ofId.outcome === "undecided") return ofId;
-  const asking = store.outcome(digest);
-  // A request with the header never has its key as its id, so an abort belongs to another transaction, and stays true.
-  const { outcome, txn } = await (ofId.outcome === "aborted" ? asking.catch(() => ofId) : asking);
-  return outcome === "committed" || outcome === "undecided" ? { outcome, txn: txn === digest ? key : txn } : ofId;
+  const ofId = await store.outcome(key).catch(asAyesError);
+  if (!(ofId instanceof AyesError) && mayCommit(ofId)) return ofId;
+  const ofDigest = await store.outcome(digest).catch(unlessUncommitted);
+  if (ofDigest && mayCommit(ofDigest)) return { ...ofDigest, txn: ofDigest.txn === digest ? key : ofDigest.txn };
+  if (ofId instanceof AyesError) throw ofId;
+  return ofId;
+}
+
+/** Rethrows the error of a lookup, unless that error shows that nothing has committed. */
+export function unlessUncommitted(error: unknown): undefined {
+  if (!lacksOnlyCoordinator(error)) throw error;
+  return undefined;
+}
+
+function mayCommit({ outcome }: OutcomeAnswer): boolean {
+  return outcome === "committed" || outcome === "undecided";
 }

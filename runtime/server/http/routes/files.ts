@@ -10,7 +10,7 @@ import { headerKeyIn } from "../../../engines/idempotency.js";
 import { isStaged } from "../../../transactions/files/files.js";
 import { checkPath } from "../../../validation/file-paths.js";
 import { type Answer, answerToResult, ok } from "../protocol/answers.js";
-import { outcomeOf, withIdempotencyKey } from "../protocol/idempotency-key.js";
+import { outcomeOf, unlessUncommitted, withIdempotencyKey } from "../protocol/idempotency-key.js";
 import {
   checksFor,
   isBare,
@@ -152,7 +152,7 @@ async function changeOf(request: Request, cluster: ReturningCluster, path: strin
   const found = await statFor(cluster, conditions, path, options);
   const header = needsStat(conditions, options) ? headerKeyIn(options) : undefined;
   // Three-phase commit works without the coordinator that answers for the key.
-  const known = header && (await outcomeOf(cluster, header).catch(() => undefined));
+  const known = header && (await outcomeOf(cluster, header).catch(unlessUncommitted));
   return { conditions, options, found, earlier: known?.outcome === "committed" ? known.txn : undefined };
 }
 

@@ -152,7 +152,7 @@ for (const [name, start] of Object.entries(ENGINES)) {
         t.match(await ask(key, ...ofFirst(key)), { status: 200 }, key);
         t.match(await ask(key, ...ofSecond(key)), { status: 422, body: { error: { message: contains(key) } } }, key);
         const replies = await Promise.all([ask(racing, ...ofFirst(racing)), ask(racing, ...ofSecond(racing))]);
-        t.equal(replies.filter(({ status }) => status === 200).length, 1, racing);
+        t.same(replies.map(({ status }) => status).sort(), [200, 422], racing);
       }
   });
 }
@@ -245,6 +245,33 @@ for (const replicas of [1, 2]) {
     t.match(await mails.counts(), { waiting: 1 });
   });
 }
+
+t.test("a key stays known while the coordinator is down, and after tokens are introduced", async (t) => {
+  const options = { data: temporaryFolder(t), replicas: 2, chaos: true, protocol: "3pc" } as const;
+  const before = await served(t, options);
+  const remove = (ask: typeof before.ask) => ask("removal", "DELETE", "/v1/keys/draft?existed=true");
+  await before.cluster.put("draft", 1);
+  await remove(before.ask);
+  await before.close();
+
+  const { cluster, clients } = await withTokens(t, options, ["shop"]);
+  const [{ ask, pay }] = clients as [ReturnType<typeof clientOf>];
+  await cluster.put("draft", 2);
+  t.match(await remove(ask), { status: 200, body: { existed: true } });
+  t.equal((await cluster.get("draft")).value, 2);
+
+  await cluster.put("paid", 1, { id: "order", checks: [{ key: "paid", is: "exists" }] });
+  await cluster.files.write("page", "one");
+  const headers = { "if-match": `"${(await cluster.files.stat("page")).digest}"` };
+  const upload = () => ask("upload", "PUT", "/v1/files/page", "two", headers);
+  t.match([await pay("order", "paid"), await upload()], [{ status: 200 }, { status: 200 }]);
+  await settled(cluster);
+  await cluster.crash("c1", { restart: false });
+  await until("c1 is down", () => isHeld(cluster, "c1"));
+  t.match(await upload(), { status: 200 });
+  for (const key of ["order", "upload"])
+    t.match(await ask("", "GET", `/v1/transactions/${key}`), { body: { outcome: "committed" } }, key);
+});
 
 t.test("a transaction at its limits has room for the record", async (t) => {
   const { cluster, pay } = await served(t, { temporary: true });
