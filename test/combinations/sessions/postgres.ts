@@ -27,7 +27,7 @@ const TABLES = `
   grant all on all tables in schema public, annex to public;
   grant all on all sequences in schema public to public`;
 const FOR_STAFF =
-  "grant all on all tables in schema public to staff; grant all on all sequences in schema public to staff";
+  "grant usage on schema ayes to staff; grant all on all tables in schema public, ayes to staff; grant all on all sequences in schema public, ayes to staff";
 const APPLICATION_TABLES = ["notes", "annex.notes", "seats", "seen"];
 
 /** Ayes keeps one advisory lock for the life of a session, whose class is "ayes" in ASCII. */

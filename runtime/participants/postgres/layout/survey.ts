@@ -62,8 +62,11 @@ export async function surveyOf(runner: Runner, schema: string | undefined): Prom
  */
 export async function defaultSchemaIn(runner: Runner): Promise<string | undefined> {
   const { tables, names, markers, home } = await surveyOf(runner, undefined);
-  const isMoved = markers.some(({ isVisible, note }) => isVisible && note !== DEFAULT_SCHEMA);
-  if (names.length > 0 || isMoved || home?.schema !== "public") return undefined;
+  if (names.length > 0) return undefined;
+  // The marker stands for an installation that would otherwise be on the search path.
+  const marker = markers.find(({ isVisible }) => isVisible);
+  if (marker) return marker.note === DEFAULT_SCHEMA ? DEFAULT_SCHEMA : undefined;
+  if (home?.schema !== "public") return undefined;
   if (tables.some(({ name }) => name === DECISIONS_TABLE)) return DEFAULT_SCHEMA;
   const { rows } = await runner.run("select current_user::text as role");
   return rows[0]?.role === DEFAULT_SCHEMA ? undefined : DEFAULT_SCHEMA;

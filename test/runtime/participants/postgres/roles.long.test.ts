@@ -164,8 +164,8 @@ t.test("roles", { skip }, async (t) => {
         await using app = await join({ shop: postgres(pool, { decides: true }) }, { log, aborts: "throw" });
         const queue = app.queue<string>("requests");
         await queue.send("first");
-        await admin.query("grant all on all tables in schema public to sender");
-        await admin.query("grant all on all sequences in schema public to sender");
+        await admin.query("grant usage on schema ayes to sender; grant all on all tables in schema ayes to sender");
+        await admin.query("grant all on all sequences in schema ayes to sender");
         await client.begin?.(async (transaction) => {
           await client.run(transaction, "set local role sender");
           await queue.send("second", { transaction });

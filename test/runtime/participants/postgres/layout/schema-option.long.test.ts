@@ -158,8 +158,8 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     for (const command of ["get a", "exec keys", "repl", "export", "import", "jobs", "jobs send mails 1", "doubt"]) {
       const said = { code: 2, err: /has them in the schema "jobs".*--schema jobs/ };
       t.match(await db.ayes(command, { AYES_URL: `${db.url}&schema=jobs` }), said, command);
-      const err = command === "import" ? /^warning: the input is empty.*\n$/ : /^$/;
-      t.match(await db.ayes(`${command} --schema jobs`), { code: 0, err }, command);
+      const ended = command === "import" ? { code: 2, err: /^error: the input is empty.*\n$/ } : { code: 0, err: /^$/ };
+      t.match(await db.ayes(`${command} --schema jobs`), ended, command);
     }
     t.match(await db.ayes("get a", { AYES_SCHEMA: "jobs" }), { code: 0, out: "1\n" });
     t.match(await db.ayes("jobs --schema typo"), { code: 2, err: /has them in the schema "jobs"/ });
@@ -187,6 +187,16 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     }
     t.same(await db.schemas(), ["shop"]);
     t.equal((await (await db.join("shop")).get("a")).value, 1, "the advice leads to the keys");
+  });
+
+  await t.test("a search_path that includes public still finds the default installation", async (t) => {
+    const db = await create(t);
+    await (await db.join()).put("a", 1);
+    await db.query("create schema annex");
+    const read = async (path: string) =>
+      (await db.join(undefined, { options: `-c search_path=${path}` }, () => undefined)).get("a");
+    t.equal((await read("annex,public")).value, 1);
+    t.equal((await read("annex")).value, undefined, "a tenant has its own keys");
   });
 
   await t.test("tenants and an existing default installation work next to each other", async (t) => {
