@@ -4,23 +4,19 @@
  */
 
 import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import { BlockList, isIPv4, type Socket } from "node:net";
 import { endianness } from "node:os";
 import { AyesError } from "../../api/errors.js";
-import { SharedRuns } from "../../async/shared-runs.js";
+import { SocketTable } from "./socket-table.js";
 
 const TABLES = { ipv4: "/proc/net/tcp", ipv6: "/proc/net/tcp6" };
 /** The kernel lists the sockets in pieces, and can skip a row while other sockets close. */
 const TRIES = 3;
 const ROOT = 0;
 
-const readers = { ipv4: readerOf(TABLES.ipv4), ipv6: readerOf(TABLES.ipv6) };
+type Owner = { user: number; isOpen: boolean };
 
-/** A system without IPv6 has no second table. */
-function readerOf(path: string): SharedRuns<string> {
-  return new SharedRuns(async () => (existsSync(path) ? readFile(path, "latin1") : ""));
-}
+const readers = { ipv4: new SocketTable<Owner>(TABLES.ipv4), ipv6: new SocketTable<Owner>(TABLES.ipv6) };
 
 export function canNameUsers(): boolean {
   return existsSync(TABLES.ipv4);
@@ -78,15 +74,17 @@ async function userOf({ remoteAddress, remotePort, localAddress, localPort }: So
   if (!remoteAddress || !localAddress) return undefined;
   const [from, to] = [remotePort, localPort].map((port = 0) => port.toString(16).padStart(4, "0"));
   const row = new RegExp(`: (\\w+):${from} (\\w+):${to}(?: \\S+){4} +(\\d+) +\\S+ (\\d+)`, "gi");
+  const search = (lines: string): Owner | undefined => {
+    for (const [, client = "", server = "", user, inode] of lines.matchAll(row))
+      if (isAddress(client, remoteAddress) && isAddress(server, localAddress))
+        return { user: Number(user), isOpen: inode !== "0" };
+    return undefined;
+  };
   // Java connects to an IPv4 address from an IPv6 socket.
   const order = isIPv4(remoteAddress) ? [readers.ipv4, readers.ipv6] : [readers.ipv6, readers.ipv4];
   for (const reader of Array.from({ length: TRIES }, () => order).flat()) {
-    const rows = [...(await reader.run()).matchAll(row)];
-    const [, , , user, inode] =
-      rows.find(
-        ([, client = "", server = ""]) => isAddress(client, remoteAddress) && isAddress(server, localAddress),
-      ) ?? [];
-    if (user !== undefined) return inode === "0" ? undefined : Number(user);
+    const owner = await reader.find(search);
+    if (owner) return owner.isOpen ? owner.user : undefined;
   }
   return undefined;
 }
