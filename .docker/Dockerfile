@@ -1,11 +1,11 @@
 # The server in an image of its own: docker build --file .docker/Dockerfile --tag ayes .
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /build
 COPY . .
 # With --workspaces=false, npm would keep the compiler and other tools of the build.
 RUN npm ci && npm pkg delete workspaces devDependencies && npm prune --ignore-scripts
 
-FROM node:24-slim
+FROM node:26-slim
 # By default, glibc keeps freed memory in a separate arena for each thread.
 ENV NODE_ENV=production AYES_DATA=/var/lib/ayes AYES_HOSTS=processes MALLOC_ARENA_MAX=2
 WORKDIR /opt/ayes

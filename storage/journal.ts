@@ -9,13 +9,13 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { closeSync, fdatasyncSync, fsyncSync, readdirSync, writeSync } from "node:fs";
+import { closeSync, fdatasyncSync, fsyncSync, readdirSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import zlib from "node:zlib";
 import { Broken } from "../actors/protocol.js";
 import { createFile } from "./links.js";
 import { handOver } from "./ownership.js";
-import { flushFolder, isOutOfSpace, readDurably, removeSync, unlessHeld } from "./system.js";
+import { flushFolder, isOutOfSpace, readDurably, unlessHeld } from "./system.js";
 
 /** The last frame of an incarnation's journal that the environment holds. */
 export type JournalPlace = { epoch: number; number: number };
@@ -239,7 +239,7 @@ function removeJournals(folder: string, upTo: number): void {
   for (const name of readdirSync(folder)) {
     const epoch = Number(NAME.exec(name)?.[1] ?? Number.POSITIVE_INFINITY);
     // On Windows, a reader may still hold the journal. Then a later incarnation removes it.
-    if (epoch <= upTo) unlessHeld(() => removeSync(join(folder, name), { force: true }));
+    if (epoch <= upTo) unlessHeld(() => rmSync(join(folder, name), { force: true }));
   }
 }
 

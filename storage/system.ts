@@ -12,16 +12,11 @@ import {
   existsSync,
   fsyncSync,
   linkSync,
-  lstatSync,
   openSync,
-  type RmOptions,
-  readdirSync,
   readFileSync,
   renameSync,
-  rmdirSync,
   rmSync,
   statSync,
-  unlinkSync,
 } from "node:fs";
 import { open, rename } from "node:fs/promises";
 import { constants as osConstants, tmpdir } from "node:os";
@@ -69,7 +64,7 @@ export function openLocked(path: string): Locked | undefined {
 export function removeLocked(path: string, file: number): void {
   // Windows removes no locked file. If the next owner locks it in between, the file stays for that owner.
   if (process.platform === "win32") closeSync(file);
-  unlessHeld(() => removeSync(path, { force: true }));
+  unlessHeld(() => rmSync(path, { force: true }));
   if (process.platform !== "win32") closeSync(file);
 }
 
@@ -182,7 +177,7 @@ export function linkOrCopy(source: string, target: string): void {
     copyFileSync(source, target, COPYFILE_EXCL);
     flushFile(target);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EEXIST") removeSync(target, { force: true });
+    if ((error as NodeJS.ErrnoException).code !== "EEXIST") rmSync(target, { force: true });
     throw error;
   }
 }
@@ -301,33 +296,14 @@ export async function requireMovable(file: string): Promise<void> {
   if (process.platform === "win32") await fileReplaced(file, file);
 }
 
-/**
- * Like `rmSync`. In some releases of Node 23 to 25 for Windows, that function crashes or does nothing if the path has characters
- * beyond ASCII, as a user's folder often has (nodejs/node#61067). On Windows, a missing path is never an error.
- */
-export function removeSync(path: string, options: RmOptions = {}): void {
-  if (process.platform !== "win32") return rmSync(path, options);
-  const remove = (place: string): void => {
-    try {
-      if (!options.recursive || !lstatSync(place).isDirectory()) return unlinkSync(place);
-      for (const name of readdirSync(place)) remove(join(place, name));
-      rmdirSync(place);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    }
-  };
-  if (options.maxRetries) retryHeldSync(() => remove(path));
-  else remove(path);
-}
-
 /** Removes a file, which may be missing. */
 export function removeFile(path: string): void {
-  retryHeldSync(() => removeSync(path, { force: true }));
+  retryHeldSync(() => rmSync(path, { force: true }));
 }
 
 /** Removes a file, or a folder with all that is in it. It may be missing. */
 export function removePath(path: string): void {
-  retryHeldSync(() => removeSync(path, { recursive: true, force: true }));
+  retryHeldSync(() => rmSync(path, { recursive: true, force: true }));
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import type { Readable } from "node:stream";
 
-/** Empties the stream. Since Node 26, one call of `read` returns only the first chunk. */
+/** Empties the stream. One call of `read` returns only the first chunk. */
 export function bufferedText(stream: Readable): string {
   const chunks: Buffer[] = [];
   for (let chunk = stream.read(); chunk !== null; chunk = stream.read()) chunks.push(Buffer.from(chunk));

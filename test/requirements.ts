@@ -2,10 +2,6 @@
 
 const DATABASES = ["postgres", "mariadb", "mysql", "sqlite", "pglite", "etcd"] as const;
 
-/** The newest client libraries, which `examples/projects` installs, need this major version of Node or a later one. */
-export const LIBRARIES_NODE = 22;
-export const RUNS_LIBRARIES = Number.parseInt(process.versions.node, 10) >= LIBRARIES_NODE;
-
 /** Returns the reason to skip a test on Windows, which lacks `what`, or false on other systems. */
 export function skipOnWindows(what: string): string | false {
   return process.platform === "win32" && `Windows has no ${what}`;

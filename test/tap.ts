@@ -3,10 +3,8 @@
  * list and "up" matches "gave-up", and its `same` takes 0 for "" and for false.
  */
 
-import { setFlagsFromString } from "node:v8";
 import root, { type Test } from "tap";
 import { diffOf, mismatches } from "./pattern.js";
-import { LATE_OPTIMIZATION } from "./servers/node-flags.js";
 
 export type { Test };
 
@@ -63,9 +61,6 @@ function makeExact(t: Test): void {
     };
   Object.assign(t, { match, same, notMatch, ok, rejects: needingPattern("rejects"), throws: needingPattern("throws") });
 }
-
-// With another flag, Node cannot use the precompiled code of its own modules. So the flag is set after the imports have loaded.
-for (const flag of LATE_OPTIMIZATION) setImmediate(setFlagsFromString, flag);
 
 makeExact(root);
 // Tests at every depth inherit this hook.

@@ -32,6 +32,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci --no-audit --no-fund
       - run: npm run test:portable

@@ -22,7 +22,7 @@ jobs:
         shard: [1, 2, 3, 4]
     # .ci/run needs root and Debian's packages, and the runner offers neither.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Tests mount small disks and create network namespaces. The init process reaps the children of killed servers.
       options: --privileged --init --shm-size 1g
     steps:

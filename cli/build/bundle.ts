@@ -1,12 +1,12 @@
 /** Run or imported, puts all programs that we ship into few files, unless they are made of what is here. */
 
-import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { OutputOptions, Plugin } from "rolldown";
 import { bundleName, bundlesOf, digestOf, isCurrent, MADE_OF } from "../../runtime/support/entry-files.js";
 import { VERSION } from "../../runtime/support/version.js";
-import { removePath, removeSync, replaceFile } from "../../storage/system.js";
+import { removePath, replaceFile } from "../../storage/system.js";
 import { selectDeclarations } from "./declarations.js";
 import { includedLicences, isIncluded } from "./included-packages.js";
 import { chunksLoadedOnce, requiredOnDemand, writeCommonjsEntry } from "./require-entry.js";
@@ -40,11 +40,11 @@ const GREETING = `try {
 }`;
 
 /**
- * Lets Node keep what it has compiled beside the bundles, if it can do so and may write there: that saves a third of the time
+ * Lets Node keep what it has compiled beside the bundles, if it may write there: that saves a third of the time
  * to load them. It takes nothing that was made of other code or by another Node.
  */
 const KEPT = "compiled";
-const KEEPING = `require("node:module").enableCompileCache?.(require("node:path").join(__dirname, "..", "${KEPT}"));`;
+const KEEPING = `require("node:module").enableCompileCache(require("node:path").join(__dirname, "..", "${KEPT}"));`;
 
 /** How modules are put together, and how they then find the files that lay beside them. */
 type Form = { output: OutputOptions; placeOf(module: string): string };
@@ -103,7 +103,7 @@ async function bundleAll(): Promise<void> {
   writeFileSync(join(made, "licenses.txt"), includedLicences());
   selectDeclarations(COMPILED, CLIENT);
   writeFileSync(join(made, MADE_OF), digest);
-  removeSync(join(FOLDER, KEPT), { recursive: true, force: true, maxRetries: 3 });
+  rmSync(join(FOLDER, KEPT), { recursive: true, force: true, maxRetries: 3 });
   // Whoever begins a node meanwhile finds the bundles whole.
   removePath(place);
   replaceFile(made, place);

@@ -1,8 +1,7 @@
 /** Builds the dashboard and the page of the classroom into `dist/cli/dashboard-page`, unless their sources are unchanged. */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { removeSync } from "../../storage/system.js";
 import { pagesDigest } from "./page-sources.js";
 
 const ROOT = new URL("../../../", import.meta.url);
@@ -15,7 +14,7 @@ const BROWSERS = ["chrome123", "firefox120", "safari17.5"];
 const digest = pagesDigest(ROOT);
 const isCurrent = existsSync(OUTPUT) && existsSync(BUILT_FROM) && readFileSync(BUILT_FROM, "utf8") === digest;
 if (!isCurrent) {
-  removeSync(fileURLToPath(BUILT_FROM), { force: true });
+  rmSync(fileURLToPath(BUILT_FROM), { force: true });
   await buildPages();
   writeFileSync(BUILT_FROM, digest);
 }

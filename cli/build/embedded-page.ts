@@ -8,5 +8,5 @@ const names = ["index.html", ...readdirSync(new URL("assets", FOLDER)).map((name
 // A file that is not text makes the build fail, instead of being served damaged.
 const decoder = new TextDecoder("utf-8", { fatal: true });
 const files = Object.fromEntries(names.map((name) => [name, decoder.decode(readFileSync(new URL(name, FOLDER)))]));
-// It is CommonJS, because the bundled commands require it, and older releases of Node 22 cannot require an ES module.
+// It is CommonJS, because the bundled commands require it, and so does the library under Jest.
 writeFileSync(new URL("embedded.cjs", FOLDER), `exports.FILES = ${JSON.stringify(files, undefined, 2)};\n`);

@@ -56,7 +56,7 @@ export class MasterPort {
   #attend(socket: Socket, commands: MasterCommands): void {
     const reader = new LineReader();
     for (const answer of commands.greeting()) this.#tell(socket, answer);
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       for (const line of reader.push(chunk)) commands.hear(line, (answer) => this.#tell(socket, answer));
     });
     socket.resume();

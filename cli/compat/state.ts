@@ -1,11 +1,11 @@
 /** The folder in which compat processes keep what survives a restart, and how all of it is ended. */
 
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { newId } from "../../runtime/encoding/ids.js";
 import { lockFolder, ownerOf } from "../../runtime/engines/cluster/data-folder/lock-file.js";
 import { messageOf, tryOr } from "../../runtime/support/thrown-values.js";
-import { linkOrCopy, removeFile, removeSync, replaceFile } from "../../storage/system.js";
+import { linkOrCopy, removeFile, replaceFile } from "../../storage/system.js";
 import { Problem } from "../terminal/problem.js";
 
 /** Says that the folder is one of ours, and for how many processes. */
@@ -95,6 +95,6 @@ export function cleanState(given: string): { stopped: number } {
   if (process.platform === "win32") stopAll(data);
   replaceFile(data, away);
   stopAll(away);
-  removeSync(away, { recursive: true, force: true, maxRetries: 5 });
+  rmSync(away, { recursive: true, force: true, maxRetries: 5 });
   return { stopped: stopped.size };
 }

@@ -189,7 +189,7 @@ export class TcpTransport implements Transport {
   #read(socket: Socket, whose: (hello: Hello) => Peer | undefined): void {
     const reader = new FrameReader();
     let peer: Peer | undefined;
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       try {
         for (const frame of reader.push(chunk)) {
           if (peer) this.#receive(peer, socket, frame);

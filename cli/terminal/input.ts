@@ -1,6 +1,6 @@
 /** Opens the input of a command: a file, a pipe, or standard input for `-`. */
 
-import { createReadStream, createWriteStream, mkdtempSync, readFileSync, readSync, statSync } from "node:fs";
+import { createReadStream, createWriteStream, mkdtempSync, readFileSync, readSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
@@ -46,7 +46,7 @@ export function readOptionFile(file: string): Buffer {
 /** `readFileSync(0)` fails if another process has made the pipe non-blocking and the writer is slow. */
 function readStandardInput(): Buffer {
   const buffer = Buffer.alloc(65_536);
-  for (const pieces: Buffer[] = []; ; ) {
+  for (const pieces: Buffer[] = []; ;) {
     try {
       const length = readSync(0, buffer);
       if (length === 0) return Buffer.concat(pieces);
@@ -61,9 +61,8 @@ function readStandardInput(): Buffer {
 /** Returns a path that can be read twice. A pipe is copied to a temporary file, which lasts until the command ends. */
 export async function rereadable(file: string): Promise<string> {
   if (!isPipe(file)) return file;
-  const { removeSync } = await import("../../storage/system.js");
   const folder = mkdtempSync(join(tmpdir(), "ayes-"));
-  process.once("exit", () => removeSync(folder, { recursive: true, force: true }));
+  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   onStopSignal((code) => process.exit(code));
   const copy = join(folder, "piped-input");
   await pipeline(openInput(file), createWriteStream(copy)).catch((error) => Promise.reject(localProblem(copy, error)));

@@ -1,6 +1,6 @@
 /** Encodes keys of several parts as texts, whose order in UTF-8 is the order of the parts. */
 
-import { describe, isWellFormed } from "../support/json-shape.js";
+import { describe } from "../support/json-shape.js";
 import { AyesError } from "./errors.js";
 import { LIMITS } from "./limits.js";
 
@@ -58,7 +58,7 @@ export function encodeComposite(parts: readonly unknown[], name = "the key"): st
 /** Decodes a text; undefined for one that is no composite key. */
 export function decodeComposite(text: string): KeyPart[] | undefined {
   const parts: KeyPart[] = [];
-  for (let at = COMPOSITE_MARK.length; at < text.length; ) {
+  for (let at = COMPOSITE_MARK.length; at < text.length;) {
     const kind = text.charAt(at);
     const end = ENDS[kind] === undefined ? at : text.indexOf(ENDS[kind], at);
     const part = end < 0 ? undefined : decodePart(kind, text.slice(at + 1, end));
@@ -79,7 +79,7 @@ function encodePart(part: unknown, name: string, index: number): string {
     throw new AyesError("invalid", detail);
   }
   if (PLAIN.test(part)) return `${TEXT}${part}${TEXT_END}`;
-  if (!isWellFormed(part)) {
+  if (!part.isWellFormed()) {
     throw new AyesError("invalid", `${name}[${index}] contains a lone surrogate, so it is not valid Unicode`);
   }
   return `${TEXT}${part.replaceAll("\u0001", ESCAPED_MARK).replaceAll("\u0000", ESCAPED_NUL)}${TEXT_END}`;
@@ -94,7 +94,7 @@ function decodePart(kind: string, text: string): KeyPart | undefined {
     case TEXT: {
       if (PLAIN.test(text)) return text;
       const plain = text.replaceAll(ESCAPED_NUL, "\u0000").replaceAll(ESCAPED_MARK, "\u0001");
-      return isWellFormed(plain) ? plain : undefined;
+      return plain.isWellFormed() ? plain : undefined;
     }
     case POSITIVE:
     case NEGATIVE:

@@ -32,8 +32,8 @@ export function unlessAborted<T>(signal: AbortSignal | undefined, work: Promise<
 }
 
 /**
- * Runs `work` with a signal that is aborted after `ms`, or together with `outer`. On Node 20, `AbortSignal.any` leaves an entry in `outer`
- * for each call, and lets the garbage collector take an `AbortSignal.timeout` before it has fired.
+ * Runs `work` with a signal that is aborted after `ms`, or together with `outer`. Unlike `AbortSignal.timeout`, it never fires after
+ * `work` has ended, when it would close the connection that `work` has opened.
  */
 export async function abortedAfter<T>(
   ms: number,

@@ -1,14 +1,7 @@
-/** A promise together with the functions that settle it: `Promise.withResolvers`, which Node 20 does not have. */
+/** A promise together with the functions that settle it. Without a type argument, it resolves with nothing. */
 
-export type Deferred<T = void> = {
-  promise: Promise<T>;
-  resolve: (value: T | PromiseLike<T>) => void;
-  reject: (error: unknown) => void;
-};
+export type Deferred<T = void> = PromiseWithResolvers<T>;
 
 export function deferred<T = void>(): Deferred<T> {
-  let resolve!: Deferred<T>["resolve"];
-  let reject!: Deferred<T>["reject"];
-  const promise = new Promise<T>((...settlers) => ([resolve, reject] = settlers));
-  return { promise, resolve, reject };
+  return Promise.withResolvers<T>();
 }

@@ -42,8 +42,6 @@ export class Scope {
       stopObserving?.();
       stopObserving = undefined;
     }
-    // Turn off the hooks of Node 20 and 22, which make each promise of the whole program two to three times as slow.
-    if (running.size === 0) inside.disable();
   }
 }
 

@@ -8,7 +8,7 @@ import { isDate, isUint8Array } from "node:util/types";
 import type { Value as Encoded } from "../../actors/transaction.js";
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
-import { describe, isPlain, isWellFormed, NESTING_LIMIT, pathTo, toWellFormed } from "../support/json-shape.js";
+import { describe, isPlain, NESTING_LIMIT, pathTo } from "../support/json-shape.js";
 import { tryOr } from "../support/thrown-values.js";
 import { escaped, mapObjects, revived, type Tag } from "./tags.js";
 import { decodeValue, encodeValue, refusal, reviveValue } from "./values.js";
@@ -65,7 +65,7 @@ function tag(value: unknown, walk: Walk, usesToJson = true): unknown {
   if (++walk.count > LIMITS.valueBytes) throw refusal({ path: "", says: "", tooLarge: true }, walk.subject);
   if (typeof value === "function") walk.functions += 1;
   // An application that shortens a text can cut an emoji in half, which must not fail a job that has already had its effect.
-  if (typeof value === "string") return toWellFormed(value);
+  if (typeof value === "string") return value.toWellFormed();
   if (typeof value === "bigint") return { [BIGINT]: String(value) };
   if (typeof value !== "object" || value === null || isUint8Array(value)) return value;
   if (isDate(value)) {
@@ -104,8 +104,8 @@ function tagParts(value: object, walk: Walk): unknown {
       walk.functions = functions;
     }
   }
-  if (names.every(isWellFormed)) return escaped(fields, TAGS);
-  return Object.fromEntries(names.map((name) => [toWellFormed(name), fields[name]]));
+  if (names.every((name) => name.isWellFormed())) return escaped(fields, TAGS);
+  return Object.fromEntries(names.map((name) => [name.toWellFormed(), fields[name]]));
 }
 
 function tagAt(place: string | number, value: unknown, walk: Walk): unknown {

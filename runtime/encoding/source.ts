@@ -8,7 +8,7 @@ import { isUint8Array } from "node:util/types";
 import { AyesError } from "../api/errors.js";
 import type { FileSource } from "../api/files.js";
 import { handled } from "../async/handled-promises.js";
-import { describe, isWellFormed } from "../support/json-shape.js";
+import { describe } from "../support/json-shape.js";
 import { CHUNK_BYTES } from "./file-contents.js";
 import { MinipassReader } from "./minipass-reader.js";
 
@@ -192,7 +192,7 @@ export class Source implements AsyncIterable<Uint8Array> {
 
 /** A text in UTF-8. Throws `invalid` for one that would become another text. */
 export function bytesIn(text: string): Uint8Array {
-  if (isWellFormed(text)) return Buffer.from(text);
+  if (text.isWellFormed()) return Buffer.from(text);
   throw new AyesError("invalid", "the string contains a lone surrogate, so it cannot be encoded as UTF-8");
 }
 

@@ -30,7 +30,7 @@ export function childFlags(): string[] {
   return process.versions.pnp ? ["--require", createRequire(import.meta.url).resolve("pnpapi")] : [];
 }
 
-/** If the process could not be created, Node 20 would send the signal to an arbitrary process, or to the application's whole group. */
+/** A process that could not be created has no id to send the signal to. */
 export function killChild(child: ChildProcess): void {
   if (child.pid !== undefined) child.kill("SIGKILL");
 }

@@ -40,7 +40,7 @@ function visit(value: unknown, survey: Survey, depth: number): Flaw | undefined 
 
 function visitText(text: string, survey: Survey): Flaw | undefined {
   survey.size += text.length;
-  return isWellFormed(text) ? undefined : { path: "", says: "contains a lone surrogate, so it is not valid Unicode" };
+  return text.isWellFormed() ? undefined : { path: "", says: "contains a lone surrogate, so it is not valid Unicode" };
 }
 
 function visitObject(value: object, survey: Survey, depth: number): Flaw | undefined {
@@ -114,17 +114,6 @@ export function describe(value: unknown): string {
   if (Array.isArray(value)) return "an array";
   const name: unknown = isPlain(value) ? undefined : value.constructor?.name;
   return typeof name === "string" && name !== "" ? `an instance of ${name.slice(0, 40)}` : "an object";
-}
-
-/** Whether a string has no lone surrogate. */
-export function isWellFormed(text: string): boolean {
-  // Node 20 has it, the es2023 types do not.
-  return (text as string & { isWellFormed(): boolean }).isWellFormed();
-}
-
-/** Replaces each lone surrogate with U+FFFD. */
-export function toWellFormed(text: string): string {
-  return (text as string & { toWellFormed(): string }).toWellFormed();
 }
 
 /** Whether a text has more than `limit` bytes in UTF-8. Short ones are not even measured. */

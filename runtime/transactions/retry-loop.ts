@@ -1,6 +1,6 @@
 /**
  * Runs a transaction function until it commits, fails for good, or has had its attempts and its time. Steps with nothing to wait for
- * return undefined, and are not awaited: under an `AsyncLocalStorage`, Node 20 and 22 call hooks for each promise.
+ * return undefined, and are not awaited, which saves a promise for each of them.
  */
 
 import { AyesError, type Why } from "../api/errors.js";

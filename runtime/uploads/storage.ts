@@ -5,7 +5,6 @@ import type { UploadStorage } from "../api/uploads.js";
 import { unlessAborted } from "../async/abort-signals.js";
 import { withinOrThrow } from "../async/deadline.js";
 import { Bounded } from "../support/bounded-map.js";
-import { isWellFormed } from "../support/json-shape.js";
 import { isDiskFull, messageOf, propertyOf } from "../support/thrown-values.js";
 import { mustBe } from "../validation/expectations.js";
 
@@ -84,7 +83,7 @@ export abstract class Storage implements UploadStorage {
 }
 
 export function checkStorageId(id: unknown): string {
-  if (typeof id === "string" && id !== "" && id.length <= ID_CHARACTERS && isWellFormed(id)) return id;
+  if (typeof id === "string" && id !== "" && id.length <= ID_CHARACTERS && id.isWellFormed()) return id;
   throw mustBe("the id of a storage", `a string of 1 to ${ID_CHARACTERS} characters`, id);
 }
 
@@ -98,7 +97,7 @@ export function tooLarge(key: string, maxBytes: number): AyesError {
  * backslash as a slash, and ignores a slash at the end.
  */
 export function checkObjectKey(key: unknown): string {
-  const isText = typeof key === "string" && key !== "" && isWellFormed(key) && Buffer.byteLength(key) <= KEY_BYTES;
+  const isText = typeof key === "string" && key !== "" && key.isWellFormed() && Buffer.byteLength(key) <= KEY_BYTES;
   const segments = isText ? key.split(/[/\\]/) : [];
   if (isText && segments.at(-1) && !segments.some((segment) => segment === "." || segment === "..")) return key;
   const form = `a string of 1 to ${KEY_BYTES} bytes without a segment "." or "..", and without a slash or backslash at its end`;

@@ -1,7 +1,7 @@
 /** The checks and errors that all arguments share. `name` is what the error calls the argument. */
 
 import { AyesError } from "../api/errors.js";
-import { describe, isWellFormed } from "../support/json-shape.js";
+import { describe } from "../support/json-shape.js";
 
 /** The error for an argument that is not what was expected. */
 export function mustBe(name: string, expected: string, given: unknown): AyesError {
@@ -15,6 +15,6 @@ export function checkChoice<Choice extends string>(value: unknown, known: readon
 }
 
 export function requireWellFormed(text: string, name: string): void {
-  if (!isWellFormed(text))
+  if (!text.isWellFormed())
     throw new AyesError("invalid", `${name} contains a lone surrogate, so it is not valid Unicode`);
 }

@@ -14,7 +14,6 @@ import type { StepPlan } from "../api/cluster/stepping.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import { UNDECODED } from "../encoding/values.js";
-import { isWellFormed } from "../support/json-shape.js";
 import { pointsOf, takesTargets } from "./crash-points.js";
 import { checkChoice, mustBe } from "./expectations.js";
 import { checkInteger } from "./numbers.js";
@@ -42,7 +41,7 @@ export function checkReadOptions(options: unknown = {}): CheckedRead {
 
 /** Checks that this can be the name of a node. The node need not exist. */
 export function checkNode(node: unknown, name = "the node"): string {
-  if (typeof node === "string" && node.length > 0 && node.length <= LIMITS.idCharacters && isWellFormed(node))
+  if (typeof node === "string" && node.length > 0 && node.length <= LIMITS.idCharacters && node.isWellFormed())
     return node;
   throw mustBe(name, "the name of a node", node);
 }
@@ -155,7 +154,7 @@ export function checkHeldId(id: unknown): number | "next" {
 /** Checks the reason that a person gives, of at most 1,000 characters. An empty one counts as none. */
 export function checkReason(reason: unknown): string | undefined {
   if (reason === undefined || reason === "") return undefined;
-  if (typeof reason !== "string" || !isWellFormed(reason)) throw mustBe("the reason", "a string", reason);
+  if (typeof reason !== "string" || !reason.isWellFormed()) throw mustBe("the reason", "a string", reason);
   if (reason.length <= LIMITS.reasonCharacters) return reason;
   throw new AyesError(
     "too-large",

@@ -1,11 +1,11 @@
 /** Stages contents for a node: written part by part, then made durable under the digest by which the node finds them. */
 
-import { constants, existsSync, readdirSync } from "node:fs";
+import { constants, existsSync, readdirSync, rmSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { requireHarmless } from "../links.js";
 import { handOver } from "../ownership.js";
-import { asideIn, fileReplaced, ignoreHeld, removeFile, removeOpenFile, removeSync, unlessHeld } from "../system.js";
+import { asideIn, fileReplaced, ignoreHeld, removeFile, removeOpenFile, unlessHeld } from "../system.js";
 import { stagedFolder } from "./contents.js";
 
 const { O_CREAT, O_EXCL, O_WRONLY, O_NOFOLLOW = 0 } = constants;
@@ -31,7 +31,7 @@ export class StagedFile {
   }
 
   async write(bytes: Uint8Array, position: number): Promise<void> {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const { bytesWritten } = await this.#handle.write(bytes, done, bytes.length - done, position + done);
       done += bytesWritten;
     }
@@ -65,7 +65,7 @@ export function clearStaged(node: string): void {
   requireHarmless(folder);
   if (!existsSync(folder)) return;
   for (const name of readdirSync(folder))
-    unlessHeld(() => removeSync(join(folder, name), { recursive: true, force: true }));
+    unlessHeld(() => rmSync(join(folder, name), { recursive: true, force: true }));
 }
 
 /** Whether a node can take contents: it has run, and its folder is in its place. */

@@ -1,6 +1,6 @@
 /** A node keeps its data and its log in LMDB. This file opens their tables, and is the only one that uses the package `lmdb`. */
 
-import { existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import type { Database, RootDatabase, RootDatabaseOptionsWithPath, Transaction } from "lmdb";
@@ -9,7 +9,7 @@ import type { Progress } from "../guard.js";
 import { requireHarmlessIn } from "../links.js";
 import { missingModule } from "../missing-module.js";
 import { handOver } from "../ownership.js";
-import { isOutOfSpace, removeSync } from "../system.js";
+import { isOutOfSpace } from "../system.js";
 import { PROGRESS_ROW } from "./progress-row.js";
 
 export type Table<K extends Buffer | number> = Database<Buffer, K>;
@@ -97,7 +97,7 @@ function prepareFiles(folder: string, access: Access): void {
   if (access === "create") mkdirSync(dirname(lock), { recursive: true, mode: 0o700 });
   // A full disk has cut off an earlier creation, and LMDB would refuse that file for ever.
   if (access === "create" && (!existsSync(fileOf(folder)) || bytesOf(folder) < HEADER_BYTES))
-    for (const path of [fileOf(folder), lock]) removeSync(path, { force: true });
+    for (const path of [fileOf(folder), lock]) rmSync(path, { force: true });
   // Closing an existing lock file would drop the locks of the whole process.
   if (existsSync(lock)) return;
   try {
@@ -107,7 +107,7 @@ function prepareFiles(folder: string, access: Access): void {
   } catch (error) {
     // LMDB reports other errors itself, and reads a read-only disk without the file.
     if (!isOutOfSpace(error)) return;
-    removeSync(lock, { force: true });
+    rmSync(lock, { force: true });
     throw error;
   }
 }

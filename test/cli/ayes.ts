@@ -4,7 +4,6 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { programOf } from "../../runtime/support/entry-files.js";
 import { silentUrl } from "../contract/ports.js";
-import { LATE_OPTIMIZATION } from "../servers/node-flags.js";
 
 /** What is shipped as `ayes`. */
 export const MAIN = fileURLToPath(programOf(new URL("../../cli/main.js", import.meta.url)));
@@ -63,7 +62,7 @@ export async function startAyes(
   extra: Record<string, string> = {},
   within: Within = [],
 ) {
-  const child = start(cwd, [...LATE_OPTIMIZATION, MAIN, ...words], extra, within);
+  const child = start(cwd, [MAIN, ...words], extra, within);
   servers.add(child.once("exit", () => servers.delete(child)));
   const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
   let said = "";

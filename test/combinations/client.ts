@@ -5,7 +5,6 @@ import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 import type * as Ayes from "../../runtime/client.js";
 import type { Stores } from "../../runtime/client.js";
-import { RUNS_LIBRARIES } from "../requirements.js";
 
 export type Address = { host?: string; port?: number; socketPath?: string; user: string; database: string };
 
@@ -55,9 +54,7 @@ export type Library = (options: ClientOptions) => Client<never> | Promise<Client
 const PROJECTS = new URL("../../../test/examples/projects/", import.meta.url);
 const BUILT = [".prisma/client", "shop-prisma-client", "@prisma/orm-postgres"];
 
-/** On an older Node, `better-sqlite3` crashes the process. So there the libraries count as missing, which is a failure under CI. */
-export const HAS_LIBRARIES =
-  RUNS_LIBRARIES && BUILT.every((path) => existsSync(new URL(`node_modules/${path}`, PROJECTS)));
+export const HAS_LIBRARIES = BUILT.every((path) => existsSync(new URL(`node_modules/${path}`, PROJECTS)));
 
 /** The compiler must not need these libraries, so callers declare the few methods that they use. */
 export const load: <Module>(name: string) => Module = createRequire(fileURLToPath(new URL("package.json", PROJECTS)));

@@ -10,7 +10,6 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { LATE_OPTIMIZATION } from "../servers/node-flags.js";
 
 export type ChildOptions<Line> = {
   /** Kills the child as soon as its lines satisfy this condition. Without it, the child runs until it exits or `kill` is called. */
@@ -44,7 +43,7 @@ export class Child<Line> {
 
   constructor(script: URL, args: readonly string[], options: ChildOptions<Line> = {}) {
     const { NODE_OPTIONS: _, ...env } = process.env;
-    this.#process = spawn(process.execPath, [...LATE_OPTIMIZATION, fileURLToPath(script), ...args], {
+    this.#process = spawn(process.execPath, [fileURLToPath(script), ...args], {
       cwd: options.cwd,
       env: { ...env, ...options.env },
       stdio: ["ignore", "pipe", options.capturesStderr ? "pipe" : "inherit"],

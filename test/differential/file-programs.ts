@@ -1,6 +1,6 @@
 /** Generates programs of file calls. A program is plain data, so that a failure can print it. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { LIMITS } from "../../runtime/api/limits.js";
 import { CHUNK_BYTES } from "../../runtime/encoding/file-contents.js";
 
@@ -55,7 +55,7 @@ const NAMES = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom("./a", "a//b", "b/../a", "a/") },
 );
 
-const around = (size: number): Arbitrary<number> => fc.constantFrom(size - 1, size, size + 1);
+const around = (size: number): fc.Arbitrary<number> => fc.constantFrom(size - 1, size, size + 1);
 /** The large sizes are the chunks in flight, the largest message of an upload, and the interval of its checks for disk space. */
 const SIZES = fc.oneof(
   { weight: 40, arbitrary: fc.constantFrom(1, 0, 2, 100, 5000) },
@@ -75,7 +75,7 @@ export function isChange({ call }: Call): boolean {
   return call !== "read" && call !== "list";
 }
 
-function sources({ sources: kinds, defects }: Vocabulary): Arbitrary<SourcePlan> {
+function sources({ sources: kinds, defects }: Vocabulary): fc.Arbitrary<SourcePlan> {
   const plans = fc.record({
     kind: fc.constantFrom(...kinds),
     size: SIZES,
@@ -93,9 +93,9 @@ function sources({ sources: kinds, defects }: Vocabulary): Arbitrary<SourcePlan>
   });
 }
 
-function calls(vocabulary: Vocabulary): Arbitrary<Call> {
+function calls(vocabulary: Vocabulary): fc.Arbitrary<Call> {
   const writes = fc.record({ call: fc.constant("write" as const), path: NAMES, source: sources(vocabulary) });
-  const others = vocabulary.calls.flatMap((call): Arbitrary<Call>[] => {
+  const others = vocabulary.calls.flatMap((call): fc.Arbitrary<Call>[] => {
     if (call === "write") return [];
     if (call === "list") return [fc.constantFrom("", "a", "a/", "cafe\u0301").map((path) => ({ call, path }))];
     if (call === "read" || call === "delete") return [NAMES.map((path) => ({ call, path }))];
@@ -104,7 +104,7 @@ function calls(vocabulary: Vocabulary): Arbitrary<Call> {
   return fc.oneof({ weight: others.length - 1, arbitrary: writes }, ...others);
 }
 
-export function filePrograms(vocabulary: Vocabulary): Arbitrary<Step[]> {
+export function filePrograms(vocabulary: Vocabulary): fc.Arbitrary<Step[]> {
   const step = fc
     .tuple(
       fc.array(calls(vocabulary), { minLength: 1, maxLength: 5 }),

@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { PassThrough, Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
-import { ReadEntry } from "tar";
+import { ReadEntry } from "tar-7";
 import type { FileSource } from "../../runtime/client.js";
 import { type Call, isStream, LARGEST_BYTES, type SourcePlan, VARIANTS } from "./file-programs.js";
 import { busboyFileOf, minipassOf, responseOf, tarEntryOf } from "./library-streams.js";

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from "node:assert";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import type { Result, ReturningStore } from "../../runtime/client.js";
 
 const KINDS = [
@@ -26,7 +26,7 @@ export type KeyCall = {
   haste?: "hurried" | "cancelled";
 };
 
-export const keyPrograms: Arbitrary<KeyCall[]> = fc.array(
+export const keyPrograms: fc.Arbitrary<KeyCall[]> = fc.array(
   fc
     .tuple(
       fc.constantFrom(...KINDS),

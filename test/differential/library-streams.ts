@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import busboy from "busboy";
 import { Minipass } from "minipass";
-import { Header, Parser, type ReadEntry } from "tar";
+import { Header, Parser, type ReadEntry } from "tar-7";
 import type { FileSource } from "../../runtime/client.js";
 
 type Chunks = AsyncIterable<Buffer>;

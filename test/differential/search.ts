@@ -1,6 +1,6 @@
 /** Runs the programs of a seed, and reduces a program that fails to the shortest one that still does. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { withinOrThrow } from "../../runtime/async/deadline.js";
 import { deferred } from "../../runtime/async/deferred.js";
 
@@ -25,14 +25,14 @@ let runCount = 0;
 
 /** `simpler` returns the lines that can replace a line while a program is reduced. */
 export function part<Line>(
-  programs: Arbitrary<Line[]>,
+  programs: fc.Arbitrary<Line[]>,
   check: Check<Line>,
   simpler: (line: Line) => Line[] = () => [],
 ): Part {
   return async ({ seed, programs: numRuns, hangMs = HANG_MS, keepsGoing = false }) => {
     const reports: string[] = [];
     const run = (program: Line[]) => failureOf(program, check, hangMs);
-    for (const program of fc.sample(programs, { seed, numRuns, unbiased: true })) {
+    for (const program of await fc.sample<Line[]>(programs, { seed, numRuns, plugins: [fc.unbiased()] })) {
       const failure = await run(program);
       if (failure === undefined) continue;
       const shortest = await shrink({ program, failure }, run, simpler);

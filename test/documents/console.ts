@@ -4,7 +4,6 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { MAIN } from "../cli/ayes.js";
-import { codeCacheFlags } from "../servers/node-flags.js";
 
 /**
  * A command with the lines that it goes on in, and what the page says that it prints. `on`: the machine, where there are
@@ -34,7 +33,7 @@ export function commandsIn(page: string): Typed[] {
 export function userIn(folder: string): NodeJS.ProcessEnv {
   const programs = join(folder, ".programs");
   mkdirSync(programs, { recursive: true });
-  const words = [process.execPath, ...codeCacheFlags(), MAIN].map((word) => `'${word}'`);
+  const words = [process.execPath, MAIN].map((word) => `'${word}'`);
   writeFileSync(join(programs, "ayes"), `#!/bin/sh\nexec ${words.join(" ")} "$@"\n`);
   chmodSync(join(programs, "ayes"), 0o755);
   const inherited = Object.entries(process.env).filter(

@@ -1,6 +1,6 @@
 /** Hostile calls over the link of a client: each is answered, with a result or with what was wrong. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { METHODS, type Method } from "../../runtime/engines/calls/table.js";
@@ -34,17 +34,17 @@ const FITTING = {
   query: { limit: 5 },
   demand: { min: 0 },
 };
-const anyArgument: Arbitrary<unknown> = fc.oneof(
+const anyArgument: fc.Arbitrary<unknown> = fc.oneof(
   { arbitrary: fc.constantFrom<unknown>(...Object.values(FITTING), { keys: FITTING.keys }).chain(mutated), weight: 4 },
   { arbitrary: fc.constantFrom<unknown>(...KEYS, "n1", "c1", 1), weight: 3 },
   { arbitrary: anyJson, weight: 1 },
 );
 const methods = METHODS.filter((method) => !LEFT_OUT.has(method));
-const anyCall: Arbitrary<Call> = fc.record({
+const anyCall: fc.Arbitrary<Call> = fc.record({
   method: fc.oneof({ arbitrary: fc.constantFrom<string[]>(...methods), weight: 30 }, fc.constantFrom(...KEYS)),
   args: fc.oneof({ arbitrary: fc.array(anyArgument, { maxLength: 3 }), weight: 30 }, anyJson),
 });
-export const anyBatch: Arbitrary<Batch> = fc.record({
+export const anyBatch: fc.Arbitrary<Batch> = fc.record({
   kind: fc.constant("calls"),
   calls: fc.array(anyCall, { minLength: 1, maxLength: 6 }),
   around: fc.oneof({ arbitrary: fc.constant(undefined), weight: 20 }, anyJson),

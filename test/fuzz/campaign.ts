@@ -1,6 +1,6 @@
 /** A search for an input that breaks a promise, by fast-check: how many cases, from which seed, and what was found. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 
 export type Campaign = {
   /** How many cases. */
@@ -17,7 +17,7 @@ export type Finding = { seed: number; path: string; input: string; why: string }
 export type Part = (campaign: Campaign) => Promise<Finding | undefined>;
 
 export type Trial<Input> = {
-  input: Arbitrary<Input>;
+  input: fc.Arbitrary<Input>;
   /** Throws when a promise is broken. */
   check(input: Input): void | Promise<void>;
   /** Cases in one input: 1 unless told. */
@@ -29,13 +29,22 @@ export async function search<Input>(
   { input, check, size = 1 }: Trial<Input>,
 ): Promise<Finding | undefined> {
   let done = 0;
-  const property = fc.asyncProperty(input, async (value) => {
+  const property = fc.property(input, async (value) => {
     await check(value);
     done += size;
     progress?.(done);
   });
-  const details = await fc.check(property, { numRuns: Math.max(1, Math.ceil(runs / size)), seed });
-  if (!details.failed) return undefined;
+  let found: Finding | undefined;
+  const onAllRunsComplete = (details: fc.RunDetails<[Input]>): void => {
+    if (details.failed) found = findingOf(details);
+  };
+  const numRuns = Math.max(1, Math.ceil(runs / size));
+  // The default plugin would throw instead.
+  await fc.assert(property, { numRuns, seed, noDefaultPlugins: true, plugins: [() => ({ onAllRunsComplete })] });
+  return found;
+}
+
+function findingOf<Input>(details: fc.RunDetails<[Input]>): Finding {
   const { counterexample, counterexamplePath, errorInstance } = details;
   const why = errorInstance instanceof Error ? (errorInstance.stack ?? errorInstance.message) : String(errorInstance);
   return { seed: details.seed, path: counterexamplePath ?? "", input: fc.stringify(counterexample?.[0]), why };

@@ -1,10 +1,10 @@
 /** What happens to bytes on a disk or a line. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 
 export type Damage = { how: "none" | "flip" | "cut" | "insert" | "repeat"; at: number; byte: number };
 
-export const anyDamage: Arbitrary<Damage> = fc.record({
+export const anyDamage: fc.Arbitrary<Damage> = fc.record({
   how: fc.constantFrom("none", "flip", "flip", "cut", "insert", "repeat"),
   at: fc.nat(),
   byte: fc.integer({ min: 1, max: 255 }),

@@ -1,6 +1,6 @@
 /** Hostile frames on links, of nodes and of clients. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { anyBatch, type Batch, CallDesk } from "./calls.js";
 import { type Campaign, type Finding, search } from "./campaign.js";
 import { anySpeech, Listener, type Speech } from "./speeches.js";
@@ -15,7 +15,7 @@ export async function fuzzFrames(campaign: Campaign): Promise<Finding | undefine
   };
   try {
     await listener.listen();
-    const input: Arbitrary<Stream | Speech | Batch> = fc.oneof(anyStream, anySpeech, anyBatch);
+    const input: fc.Arbitrary<Stream | Speech | Batch> = fc.oneof(anyStream, anySpeech, anyBatch);
     return (await search(campaign, { input, check })) ?? (await desk.unwell(campaign));
   } finally {
     listener.close();

@@ -1,6 +1,6 @@
 /** Values that people and programs send when they mean no good, or have a mistake: for every place that takes JSON. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 
 /** Few keys, so that cases meet. */
 export const KEYS = [
@@ -32,7 +32,7 @@ const TEXTS = [
 ];
 
 /** Any text, with every kind of character, also half ones. */
-export const anyText: Arbitrary<string> = fc.oneof(
+export const anyText: fc.Arbitrary<string> = fc.oneof(
   fc.constantFrom(...KEYS),
   fc.constantFrom(...TEXTS),
   fc.string({ unit: "binary", maxLength: 40 }),
@@ -46,7 +46,7 @@ const anyNumber = fc.oneof(
 );
 
 /** Any JSON value, deep ones and strange names too. */
-export const anyJson: Arbitrary<unknown> = fc.letrec<{ value: unknown }>((tie) => ({
+export const anyJson: fc.Arbitrary<unknown> = fc.letrec<{ value: unknown }>((tie) => ({
   value: fc.oneof(
     { maxDepth: 4, depthSize: "small" },
     fc.constantFrom(null, true, false),
@@ -58,7 +58,7 @@ export const anyJson: Arbitrary<unknown> = fc.letrec<{ value: unknown }>((tie) =
 })).value;
 
 /** A text that is JSON, nearly JSON, or nothing like it. */
-export const anyJsonText: Arbitrary<string> = fc.oneof(
+export const anyJsonText: fc.Arbitrary<string> = fc.oneof(
   anyJson.map((value) => JSON.stringify(value)),
   fc.tuple(anyJson, fc.nat(), fc.string({ maxLength: 2 })).map(([value, at, inserted]) => {
     const text = JSON.stringify(value);

@@ -1,6 +1,6 @@
 /** Requests for every route of the OpenAPI document: fitting ones, nearly fitting ones, and nonsense. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { anyJson, anyJsonText, anyText, KEYS } from "./hostile.js";
 import { fieldOf, nearly, type Schema, valuesOf } from "./schema-values.js";
 
@@ -32,7 +32,7 @@ const NODES = ["n1", "n2", "c1", "n9", "gateway", ""];
 /** Segments and queries that are no well-formed encoding of anything. */
 const RAW = ["%", "%zz", "%ff", "%00", "%2e%2e", "..", ".", "a%2Fb", "%ed%a0%80", "?", "&&=", "*"];
 
-export function requestsOf({ paths, components }: Document): Arbitrary<Request> {
+export function requestsOf({ paths, components }: Document): fc.Arbitrary<Request> {
   const routes = Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, route]) => requestOf(path, method, route, components.schemas)),
   );
@@ -44,7 +44,7 @@ function requestOf(
   method: string,
   { parameters = [], requestBody }: Route,
   schemas: Document["components"]["schemas"],
-): Arbitrary<Request> {
+): fc.Arbitrary<Request> {
   const isRefused = REFUSED_ONLY.test(route) && method !== "get";
   const named = (where: string) => parameters.filter((parameter) => parameter.in === where);
   const query = fc.oneof(
@@ -63,7 +63,7 @@ function requestOf(
     }));
 }
 
-function pathOf(route: string): Arbitrary<string> {
+function pathOf(route: string): fc.Arbitrary<string> {
   const parts = route.split(/(\{\w+\})/).map((part) => {
     if (!part.startsWith("{")) return fc.constant(part);
     const texts = route.startsWith("/v1/nodes") ? fc.constantFrom(...NODES) : anyText;
@@ -75,7 +75,7 @@ function pathOf(route: string): Arbitrary<string> {
   return fc.tuple(...parts).map((texts) => texts.join(""));
 }
 
-function queryOf(parameters: Parameter[], schemas: Document["components"]["schemas"]): Arbitrary<string> {
+function queryOf(parameters: Parameter[], schemas: Document["components"]["schemas"]): fc.Arbitrary<string> {
   const fields = parameters.map(({ name, schema }) => {
     const fitting = fieldOf(name, schema, (schema) => valuesOf(schema, schemas));
     return [name, fc.oneof({ arbitrary: fitting, weight: 20 }, { arbitrary: anyText, weight: 1 })] as const;
@@ -93,7 +93,7 @@ function queryOf(parameters: Parameter[], schemas: Document["components"]["schem
 }
 
 /** One with a single meaning must be right, or nothing else is looked at. Of the others hardly any two go together. */
-function headersOf(parameters: Parameter[]): Arbitrary<Record<string, string>> {
+function headersOf(parameters: Parameter[]): fc.Arbitrary<Record<string, string>> {
   const words = parameters.flatMap(({ name, schema }) => {
     if (typeof schema.const !== "string") return [];
     return [[name, fc.oneof({ arbitrary: fc.constant(schema.const), weight: 15 }, fc.constant("other"))] as const];
@@ -122,7 +122,7 @@ function bodyOf(
   content: Content | undefined,
   schemas: Document["components"]["schemas"],
   isRefused: boolean,
-): Arbitrary<Body | undefined> {
+): fc.Arbitrary<Body | undefined> {
   if (!content) return fc.constant(undefined);
   const text = (value: unknown) => JSON.stringify(value) ?? "";
   const fitting = valuesOf(content["application/json"]?.schema ?? {}, schemas);

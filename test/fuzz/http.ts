@@ -2,7 +2,7 @@
 
 import { Agent, request as httpRequest } from "node:http";
 import { connect } from "node:net";
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { defaultDeadlines, serve } from "../fixture.js";
@@ -39,7 +39,7 @@ export async function fuzzHttp(campaign: Campaign): Promise<Finding | undefined>
       batches += 1;
       if (batches % TIDY_EVERY === 0) await tidied(cluster);
     };
-    const one: Arbitrary<Request | Head> = fc.oneof(
+    const one: fc.Arbitrary<Request | Head> = fc.oneof(
       { arbitrary: requestsOf(document), weight: 12 },
       { arbitrary: anyHead, weight: 1 },
     );
@@ -85,7 +85,7 @@ function answerTo(port: number, agent: Agent, { path, method, headers, body }: R
   });
 }
 
-const anyHead: Arbitrary<Head> = fc
+const anyHead: fc.Arbitrary<Head> = fc
   .tuple(
     fc.constantFrom("GET", "PUT", "POST", "TRACE", "get", "", "CONNECT", "PRI"),
     fc.oneof(fc.constantFrom("/v1/status", "*", "http://x/v1/status", "//", "/v1/link", ""), anyText),

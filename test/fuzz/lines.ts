@@ -1,7 +1,7 @@
 /** Hostile lines of the prompt: each is understood or refused with a sentence, and what is understood is answered. */
 
 import { Writable } from "node:stream";
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { TextBodies } from "../../cli/statements/desk.js";
 import { embedded } from "../../cli/statements/link.js";
 import { parse } from "../../cli/statements/parsing/parse.js";
@@ -34,7 +34,7 @@ const WORDS = [
   ...[";", ",", "'", '"', "{", "}", "[", "]", "\\", "@", "@-", "--", "-", "#", "\n", "=", "1", "-1", "1e999", "5s"],
 ];
 
-const anyWord: Arbitrary<string> = fc.oneof(
+const anyWord: fc.Arbitrary<string> = fc.oneof(
   { arbitrary: fc.constantFrom(...WORDS), weight: 5 },
   { arbitrary: fc.constantFrom(...KEYS), weight: 3 },
   { arbitrary: anyJsonText, weight: 2 },
@@ -43,7 +43,7 @@ const anyWord: Arbitrary<string> = fc.oneof(
 const anExample = fc.constantFrom(...commands.flatMap(([, { examples }]) => examples));
 
 /** An example of the help, whole or with a part replaced; or words in any order; or many of one. */
-const anyLine: Arbitrary<string> = fc.oneof(
+const anyLine: fc.Arbitrary<string> = fc.oneof(
   { arbitrary: anExample, weight: 2 },
   {
     arbitrary: fc.tuple(anExample, fc.nat(), anyWord).map(([example, at, word]) => {

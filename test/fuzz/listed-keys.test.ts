@@ -1,7 +1,7 @@
 /** For any key, what `keys` prints names that same key in `get` and `del`, or the command fails. */
 
 import { execFileSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse, parseWords } from "../../cli/statements/parsing/parse.js";
 import type { Statement } from "../../cli/statements/statement.js";
 import { Problem } from "../../cli/terminal/problem.js";
@@ -24,7 +24,7 @@ const cluster = await open({ temporary: true, replicas: 1 });
 t.teardown(() => cluster.close());
 const folder = temporaryFolder(t);
 const [seed = 1] = seeds(1);
-const sampled = new Map(fc.sample(anyKey, { seed, numRuns: 900 }).map((key) => [JSON.stringify(key), key]));
+const sampled = new Map((await fc.sample(anyKey, { seed, numRuns: 900 })).map((key) => [JSON.stringify(key), key]));
 await cluster.transact([...sampled.values()].map((key) => ({ op: "put", key, value: 1 })));
 const keys = await cluster.keys("", 1000);
 

@@ -1,19 +1,19 @@
 /** Plain data with one part of it, at any depth, replaced, taken away or doubled. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { anyJson } from "./hostile.js";
 
 const LEVELS = 4;
 
 type Change = { path: number[]; how: "replace" | "remove" | "double"; other: unknown };
 
-const anyChange: Arbitrary<Change> = fc.record({
+const anyChange: fc.Arbitrary<Change> = fc.record({
   path: fc.array(fc.nat(20), { minLength: 1, maxLength: LEVELS }),
   how: fc.constantFrom("replace", "replace", "remove", "double"),
   other: fc.oneof(anyJson, fc.constantFrom(undefined, Number.NaN, Number.POSITIVE_INFINITY, new Uint8Array(3))),
 });
 
-export function mutated(value: unknown): Arbitrary<unknown> {
+export function mutated(value: unknown): fc.Arbitrary<unknown> {
   return fc.array(anyChange, { maxLength: 2 }).map((changes) => changes.reduce(changed, value));
 }
 

@@ -1,7 +1,7 @@
 /** Rows that are packed by hand: the general reader finds in them what was written, whatever that is. */
 
 import { deepStrictEqual } from "node:assert/strict";
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import type { Concluded, Decided, Ended, LogRecord, Prepared } from "../../actors/record.js";
 import type { Write } from "../../actors/transaction.js";
 import {
@@ -22,8 +22,8 @@ import { RECORDS } from "./log-records.js";
 const RUNS = { seed: 7 + seed, numRuns: 500 };
 
 /** Plain objects, as readers make them. */
-function plain<T>(fields: { [K in keyof T]: Arbitrary<T[K]> }): Arbitrary<T> {
-  return fc.record<T>(fields, { noNullPrototype: true }) as Arbitrary<T>;
+function plain<T>(fields: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> {
+  return fc.record<T>(fields, { noNullPrototype: true }) as fc.Arbitrary<T>;
 }
 
 /** Lengths at which the form of a text changes, in several alphabets. */
@@ -47,7 +47,7 @@ const prepared = {
 };
 const concluded = { kind: fc.constant("concluded" as const), ...end };
 
-const usual: Arbitrary<LogRecord> = fc.oneof(
+const usual: fc.Arbitrary<LogRecord> = fc.oneof(
   plain<Prepared>(prepared),
   plain<Prepared>({ ...prepared, until: count }),
   plain<Concluded>(concluded),
@@ -60,7 +60,7 @@ t.test("records of every kind, alone and together", async () => {
   const rare = fc.constantFrom<LogRecord[]>(...Object.values(RECORDS));
   const rows = fc.oneof(fc.array(usual, { maxLength: 20 }), fc.array(fc.oneof(usual, rare), { maxLength: 4 }));
   const check = (records: LogRecord[]) => deepStrictEqual(decodeRecords("7", encodeRecords("7", records)), records);
-  fc.assert(fc.property(rows, check), RUNS);
+  await fc.assert(fc.property(rows, check), RUNS);
 });
 
 t.test("changes, with the data rows where they are said to lie, also in the journal", async () => {
@@ -81,7 +81,7 @@ t.test("changes, with the data rows where they are said to lie, also in the jour
       wanted.map(({ position, txn, writes }) => [position, txn, writes.map(asRead)]),
     );
   };
-  fc.assert(fc.property(parts, check), RUNS);
+  await fc.assert(fc.property(parts, check), RUNS);
 });
 
 function readBack(key: string, row: Uint8Array | undefined) {

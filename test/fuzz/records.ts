@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { Node } from "../../actors/node.js";
 import { Broken } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
@@ -32,13 +32,13 @@ type Row = { kind: "row"; records: LogRecord[]; stored: Stored; damage: Damage }
 type Forgery = { kind: "forgery"; content: unknown; inStore: boolean };
 
 const anyRecords = fc.array(fc.constantFrom<LogRecord[]>(...Object.values(RECORDS)), { minLength: 1, maxLength: 4 });
-const anyRow: Arbitrary<Row> = fc.record({
+const anyRow: fc.Arbitrary<Row> = fc.record({
   kind: fc.constant("row"),
   records: anyRecords,
   stored: fc.record({ value: fc.oneof(anyText, fc.uint8Array()), version: anyText }).map(wellFormed),
   damage: anyDamage,
 });
-const anyForgery: Arbitrary<Forgery> = fc.record({
+const anyForgery: fc.Arbitrary<Forgery> = fc.record({
   kind: fc.constant("forgery"),
   content: anyRecords.chain(mutated),
   inStore: fc.integer({ min: 0, max: 99 }).map((drawn) => drawn === 0),

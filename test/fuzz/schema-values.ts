@@ -1,6 +1,6 @@
 /** Values that fit a schema of the OpenAPI document, and such that nearly do. */
 
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { anyJson, anyText, KEYS } from "./hostile.js";
 
 export type Schema = {
@@ -22,7 +22,7 @@ const DEEPEST = 6;
 const SOME_JSON = [0, 1, -7, 2.5, "text", true, null, [1, 2], { a: { b: 1 } }];
 
 /** What fields and parameters of this name mean. A schema only says that it is a text, and most texts are refused. */
-const MEANT: Readonly<Record<string, Arbitrary<unknown>>> = {
+const MEANT: Readonly<Record<string, fc.Arbitrary<unknown>>> = {
   id: fc.string({ minLength: 1, maxLength: 9, unit: fc.constantFrom(..."abc123-") }),
   key: fc.constantFrom(...KEYS),
   prefix: fc.constantFrom("", "acc", "a", "none/"),
@@ -48,14 +48,14 @@ const MEANT: Readonly<Record<string, Arbitrary<unknown>>> = {
 export function fieldOf(
   name: string,
   schema: Schema,
-  other: (schema: Schema) => Arbitrary<unknown>,
-): Arbitrary<unknown> {
+  other: (schema: Schema) => fc.Arbitrary<unknown>,
+): fc.Arbitrary<unknown> {
   const meant = Object.hasOwn(MEANT, name) ? MEANT[name] : undefined;
   return meant ? fc.oneof({ arbitrary: meant, weight: 12 }, { arbitrary: other(schema), weight: 1 }) : other(schema);
 }
 
 /** `schemas` are those that references name. */
-export function valuesOf(schema: Schema, schemas: Readonly<Record<string, Schema>>, depth = 0): Arbitrary<unknown> {
+export function valuesOf(schema: Schema, schemas: Readonly<Record<string, Schema>>, depth = 0): fc.Arbitrary<unknown> {
   const inner = (other: Schema) => valuesOf(other, schemas, depth + 1);
   if (depth > DEEPEST) return anyJson;
   if (schema.$ref !== undefined) return inner(schemas[schema.$ref.split("/").at(-1) ?? ""] ?? {});
@@ -69,7 +69,7 @@ export function valuesOf(schema: Schema, schemas: Readonly<Record<string, Schema
     : typed(schema, inner);
 }
 
-function typed(schema: Schema, inner: (schema: Schema) => Arbitrary<unknown>): Arbitrary<unknown> {
+function typed(schema: Schema, inner: (schema: Schema) => fc.Arbitrary<unknown>): fc.Arbitrary<unknown> {
   const { type, properties = {}, required = [], items = {}, minimum = -5, maximum = 1000 } = schema;
   switch (type) {
     case "object": {
@@ -93,7 +93,7 @@ function typed(schema: Schema, inner: (schema: Schema) => Arbitrary<unknown>): A
 }
 
 /** A value that fits, with one of its parts replaced, taken away or added. */
-export function nearly(fitting: Arbitrary<unknown>): Arbitrary<unknown> {
+export function nearly(fitting: fc.Arbitrary<unknown>): fc.Arbitrary<unknown> {
   return fc.tuple(fitting, fc.nat(), anyText, anyJson).map(([value, at, name, other]) => {
     if (typeof value !== "object" || value === null) return other;
     const names = Object.keys(value);

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import type { Envelope, Message } from "../../actors/message.js";
 import { encodeFrame } from "../../runtime/network/frames.js";
 import { encodeHello, SocketTransport } from "../../runtime/nodes/transport/socket.js";
@@ -22,7 +22,7 @@ const LATER_MS = 60_000;
 /** What a node may end with when it is lied to: it says that the protocol was broken, and begins anew. */
 const HONEST_END = "fail assertion";
 
-export const anySpeech: Arbitrary<Speech> = fc.record({
+export const anySpeech: fc.Arbitrary<Speech> = fc.record({
   kind: fc.constant("speech"),
   bodies: fc.array(fc.constantFrom<Message[]>(...Object.values(MESSAGES)).chain(mutated), {
     minLength: 1,

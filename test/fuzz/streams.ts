@@ -1,7 +1,7 @@
 /** Frames whose bytes were damaged, cut anywhere: what is read is what was written, up to the damage. */
 
 import { isDeepStrictEqual } from "node:util";
-import fc, { type Arbitrary } from "fast-check";
+import * as fc from "fast-check";
 import { encodeFrame, FrameReader } from "../../runtime/network/frames.js";
 import { demand } from "./campaign.js";
 import { anyDamage, type Damage, damaged } from "./damage.js";
@@ -9,7 +9,7 @@ import { anyJson } from "./hostile.js";
 
 export type Stream = { kind: "stream"; payloads: unknown[]; damage: Damage; cuts: number[] };
 
-export const anyStream: Arbitrary<Stream> = fc.record({
+export const anyStream: fc.Arbitrary<Stream> = fc.record({
   kind: fc.constant("stream"),
   payloads: fc.array(anyJson, { minLength: 1, maxLength: 4 }),
   damage: anyDamage,

@@ -14,7 +14,6 @@ import { until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { type Certificates, readCertificates } from "../../runtime/network/certificates.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
-import { LATE_OPTIMIZATION } from "../servers/node-flags.js";
 import type { Test } from "../tap.js";
 import { Laboratory, type Machine } from "./laboratory.js";
 import type { ClientsAt, Seen } from "./load-client.js";
@@ -141,13 +140,7 @@ export class Service {
     const file = join(this.#folder, `history-${name}`);
     const ready = `${file}.ready`;
     const asked: ClientsAt = { url: this.#settings.AYES_URL ?? "", ready, history: { file, origin, first, step: 3 } };
-    const [program = "", ...words] = [
-      ...within,
-      process.execPath,
-      ...LATE_OPTIMIZATION,
-      PROGRAM,
-      JSON.stringify(asked),
-    ];
+    const [program = "", ...words] = [...within, process.execPath, PROGRAM, JSON.stringify(asked)];
     const env = { ...process.env, ...this.#settings };
     const { stdin, stdout } = spawn(program, words, { cwd: this.#folder, env, stdio: ["pipe", "pipe", "inherit"] });
     const end = (): Promise<Seen> => {

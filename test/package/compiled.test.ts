@@ -1,8 +1,7 @@
-/** Our programs keep what Node has compiled beside their bundles, where Node can do so, and run as well where nothing can be kept. */
+/** Our programs keep what Node has compiled beside their bundles, and run as well where nothing can be kept. */
 
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import nodeModule from "node:module";
 import { join } from "node:path";
 import { VERSION } from "../../runtime/support/version.js";
 import { ROOT } from "../documents/pages.js";
@@ -17,7 +16,7 @@ t.test("it is kept in the package alone", async (t) => {
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"), "junction");
   const run = () => execFileSync(process.execPath, [join(folder, "dist", "bundled", "cli-main.cjs"), "--version"]);
   t.equal(run().toString().trim(), VERSION);
-  t.equal(existsSync(kept), "enableCompileCache" in nodeModule, "Node 20 keeps nothing");
+  t.ok(existsSync(kept));
   t.equal(run().toString().trim(), VERSION, "with what was kept");
   rmSync(kept, { recursive: true, force: true });
   writeFileSync(kept, "no folder can be made here");

@@ -2,7 +2,6 @@
 
 import { execFile, spawnSync } from "node:child_process";
 import { cpSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { build } from "esbuild";
@@ -14,9 +13,8 @@ import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 
 const OLDEST = join(ROOT, "test/oldest/node_modules");
-/** CI runs this file on two versions of Node. The older Jest runs only on the older one, to save time. */
 const JESTS = {
-  ...(process.version.startsWith("v20.") && { 29: OLDEST }),
+  29: OLDEST,
   30: join(ROOT, "test/examples/projects/node_modules"),
 };
 
@@ -61,10 +59,8 @@ test.each(Object.entries({
   }
 });
 
-test("SQLite uses the driver of Node, or asks for a driver", async () => {
-  const joining = join({ db: sqlite("shop.db") }, options);
-  if (process.env.HAS_SQLITE === "true") await (await joining).close();
-  else await expect(joining).rejects.toThrow("needs a driver");
+test("SQLite uses the driver of Node", async () => {
+  await (await join({ db: sqlite("shop.db") }, options)).close();
 });`;
 
 const BOTH_WAYS = `import("ayes").then(({ AyesError }) => {
@@ -119,7 +115,6 @@ for (const [version, modules] of Object.entries(JESTS)) {
       FORCE_COLOR: "0",
       DATABASE_URL: (await (await startSqlServer(t, "PostgreSQL")).database()).url,
       CLUSTER_URL: cluster.ready.replace("ready ", "").trim(),
-      HAS_SQLITE: String(isBuiltin("node:sqlite")),
     };
     const words = [
       join(modules, "jest/bin/jest.js"),
@@ -137,7 +132,7 @@ t.test("outside of Jest, there is never a second copy", async (t) => {
   const run = (...words: string[]): string =>
     spawnSync(process.execPath, words, { cwd, encoding: "utf8" }).stdout.trim();
   t.equal(run("app.cjs"), "true");
-  t.equal(run("--no-experimental-require-module", "app.cjs"), "ERR_REQUIRE_ESM", "as in Node 22.2 to 22.11");
+  t.equal(run("--no-experimental-require-module", "app.cjs"), "ERR_REQUIRE_ESM", "if require cannot load an ES module");
   for (const [format, outfile] of [
     ["cjs", "out.cjs"],
     ["esm", "out.mjs"],

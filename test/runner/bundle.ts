@@ -4,11 +4,11 @@
  */
 
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { digestOf, MADE_OF } from "../../runtime/support/entry-files.js";
-import { removeSync, replaceFile } from "../../storage/system.js";
+import { replaceFile } from "../../storage/system.js";
 
 const COMPILED = new URL("../../", import.meta.url);
 const DIST = fileURLToPath(COMPILED);
@@ -48,7 +48,7 @@ export async function bundleTests(): Promise<void> {
   // Another run may be loading modules, so the folder is missing only between two renames.
   if (existsSync(BUNDLED)) replaceFile(BUNDLED, `${made}-old`);
   replaceFile(made, BUNDLED);
-  removeSync(`${made}-old`, { recursive: true, force: true });
+  rmSync(`${made}-old`, { recursive: true, force: true });
 }
 
 /** Returns the modules of the product that the tests import. */

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
-import { LIBRARIES_NODE, RUNS_LIBRARIES, skipWithout } from "../requirements.js";
+import { skipWithout } from "../requirements.js";
 import { type Ended, endedWith, runProgram, type Totals } from "./test-file.js";
 
 const PROJECTS = fileURLToPath(new URL("../../../test/examples/projects/", import.meta.url));
@@ -35,9 +35,7 @@ export function exampleFiles(folder = PROJECTS): string[] {
 
 export async function runExample(file: string): Promise<Ended> {
   try {
-    const reason =
-      skipWithout(`Node ${LIBRARIES_NODE} or later`, RUNS_LIBRARIES) ||
-      skipWithout("What `npm run examples:install` installs", existsSync(join(PROJECTS, VITEST)));
+    const reason = skipWithout("What `npm run examples:install` installs", existsSync(join(PROJECTS, VITEST)));
     if (reason) return notRun(file, "skip", reason);
   } catch (error) {
     return notRun(file, "fail", String(error));

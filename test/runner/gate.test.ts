@@ -4,12 +4,12 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { LIBRARIES_NODE } from "../requirements.js";
+import { OLDEST_NODE } from "../../runtime/support/node-version.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { contains, t } from "../tap.js";
 import { filesBelow } from "../tree.js";
 import { COSTS, SHORT_SUITE, SUBJECTS } from "./costs.js";
-import { NODES, type Pass, passesOf, unaffectedFiles } from "./gate.js";
+import { type Pass, passesOf, unaffectedFiles } from "./gate.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const FILES = filesBelow(join(ROOT, "test"))
@@ -20,9 +20,8 @@ const FILES = filesBelow(join(ROOT, "test"))
 const BUDGET_MINUTES = 84;
 
 const [gate, all] = [passesOf(FILES, false), passesOf(FILES, true)];
-const filesOf = (passes: Pass[]) => [...new Set(passes.flatMap(({ files }) => files))].sort();
-const nodesOf = (passes: Pass[], file: string) =>
-  passes.filter(({ files, options }) => options.length === 0 && files.includes(file)).map(({ node }) => node);
+const serversOf = (passes: Pass[], file: string) =>
+  passes.filter(({ files, options }) => options.length === 0 && files.includes(file)).map(({ postgres }) => postgres);
 const read = (path: string) => readFileSync(join(ROOT, path), "utf8");
 
 t.test("the gate runs or counts every file, and its cases follow from the seed", async (t) => {
@@ -35,7 +34,7 @@ t.test("the gate runs or counts every file, and its cases follow from the seed",
   const [plain, leftOut] = [list(""), unaffectedFiles(ROOT)];
   t.same([...filesIn(plain), ...leftOut].sort(), FILES);
   t.match(plain, contains(`\n# ${leftOut.length} expensive files wait`));
-  t.not(list("4"), plain, "another seed gives the newest Node other files");
+  t.not(list("4"), plain, "another seed gives the newest PostgreSQL other files");
   t.same(filesIn(list("", "--all")).sort(), FILES);
 });
 
@@ -85,36 +84,26 @@ t.test("an expensive file runs when it or its subject has changed, whether or no
   t.same(unaffectedFiles(root, "0123abcd"), [], "without the history, every file runs");
 });
 
-t.test("the gate runs the short suite's clusters with late commits, and the SQLite drivers on two Nodes", async (t) => {
+t.test("the gate runs the short suite's clusters with late commits", async (t) => {
   const late = gate.find(({ options }) => options.includes("--late-commits"));
   t.ok(late?.files.includes("test/crash/kill.test.ts") && !late.files.includes("test/actors/file.test.ts"));
-  t.same(nodesOf(gate, "test/runtime/participants/database/lent-methods.test.ts"), [20, 26]);
 });
 
-t.test("no file that needs the newest client libraries runs on a Node that is too old for them", async (t) => {
-  const needsThem = (file: string) => file.includes("/examples/projects/") || /HAS_LIBRARIES\b/.test(read(file));
-  const files = FILES.filter((file) => !file.startsWith("test/runner/") && needsThem(file));
-  const onOldNode = filesOf([...gate, ...all].filter(({ node }) => node < LIBRARIES_NODE));
-  t.ok(files.length > 30);
-  t.same(
-    files.filter((file) => onOldNode.includes(file)),
-    [],
-  );
+t.test("the script, the images and the manual name the supported version of Node", async (t) => {
+  t.match(read(".ci/run"), contains(`\nnode=${OLDEST_NODE}\n`));
+  for (const path of [".docker/Dockerfile", ".github/workflows/shards.yml"])
+    t.same([...new Set(read(path).match(/(?<=node:)\d+/g))], [String(OLDEST_NODE)], path);
+  t.match(read("docs/integrations/tested.md"), contains(`Node ${OLDEST_NODE}`));
 });
 
-t.test("the script and the manual name the versions of the passes", async (t) => {
-  t.match(read(".ci/run"), contains(`\nnodes=(${NODES.join(" ")})\n`));
-  t.match(read("docs/integrations/tested.md"), contains(`Node ${NODES.slice(0, -1).join(", ")} and ${NODES.at(-1)}`));
-});
-
-t.test("--all adds the other versions, and the model checker's larger bounds", async (t) => {
+t.test("--all adds the newest PostgreSQL, and the model checker's larger bounds", async (t) => {
   t.same(
     all
       .filter(({ files }) => [...SHORT_SUITE.keys()].every((file) => files.includes(file)))
-      .map(({ node, postgres }) => `${node} ${postgres}`),
-    ["20 debian", "22 debian", "24 newest", "26 newest"],
+      .map(({ postgres }) => postgres),
+    ["debian", "newest"],
   );
-  t.same(nodesOf(all, "test/contract/store.test.ts"), [20, 26]);
+  t.same(serversOf(all, "test/contract/store.test.ts"), ["debian", "newest"]);
   const deep = all.find(({ options }) => options.includes("--every-case"));
   t.ok(deep?.files.includes("test/cli/prove/exploration/requests.long.test.ts"));
 });

@@ -8,7 +8,6 @@
 
 import { execSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
-import nodeModule from "node:module";
 import { availableParallelism, cpus } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -34,7 +33,6 @@ const PAGES = fileURLToPath(new URL("../../cli/dashboard-page/embedded.cjs", imp
 const CLOSEST = 30;
 /** Building the shared bundle costs more than it saves for fewer files. Without it, a failure names its line in the source. */
 const BUNDLED_FROM = 5;
-const CODE_CACHE = "enableCompileCache" in nodeModule ? [] : [`--require=${join(SOURCES, "runner", "code-cache.cjs")}`];
 /** Files at once: they also wait, for disks and for what shall happen. */
 const FEWEST = availableParallelism() + 1;
 /** The same while a processor has nothing to do. */
@@ -57,8 +55,7 @@ async function run(file: string): Promise<Ended> {
   const onFailure = (line: string): void => remark(`FAILING: ${file}: ${line}`);
   const program = usesBundle ? bundledTest(compiled) : compiled;
   if (!file.endsWith(".ts")) return { ...(await runFile(file, { onFailure })), file };
-  // The files outside the bundle test the package and the runner, so their programs start as they do for a user.
-  const flags = program !== compiled ? CODE_CACHE : usesBundle ? [] : ["--enable-source-maps"];
+  const flags = usesBundle ? [] : ["--enable-source-maps"];
   return { ...(await runFile(program, { onFailure, flags })), file };
 }
 

@@ -18,9 +18,8 @@ const ORPHANS_MS = 10_000;
 
 /**
  * As Node prints it: `(node:123) MaxListenersExceededWarning: Possible EventEmitter memory leak`. An incident is one too.
- * The warning of Node 22 that `node:sqlite` is experimental does not fail a file either.
  */
-const WARNING = /^\(node:\d+\) (?!ExperimentalWarning: SQLite )(?:\[\w+\] )?\w+: .*$/m;
+const WARNING = /^\(node:\d+\) (?:\[\w+\] )?\w+: .*$/m;
 const NOT_OK = /^ *not ok \d/;
 
 export type Totals = { total: number; pass: number; fail: number; skip: number; todo: number };
@@ -67,7 +66,7 @@ export async function runFile(file: string, { onFailure, flags = [] }: FileOptio
     onFailure?.(line.trim());
   };
   const limitS = process.env[TAKE_ALL] ? EVERY_CASE_LIMIT_S : LIMIT_S;
-  // Since Node 23, `node:test` prints TAP only on request. It refuses that flag twice, and a nested run has inherited it.
+  // `node:test` prints TAP only on request. It refuses that flag twice, and a nested run has inherited it.
   const allFlags = new Set(["--test-reporter=tap", ...flags, ...process.execArgv]);
   const run = await runProgram([...allFlags, file], limitS, { onLine });
   const output = run.output.replace(/^TAP version 14\n/, "");

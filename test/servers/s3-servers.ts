@@ -26,9 +26,6 @@ export const NO_S3 = skipWithoutServer(
   ["minio", "weed"].every((name) => existsSync(join(BIN, name))),
 );
 
-// The SDK warns about the end of its support for Node 20.
-process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = "true";
-
 /** With all of these options, the SDK does not ask for the metadata of a cloud instance. */
 export function configOf(endpoint: string): S3ClientConfig {
   return { endpoint, region: "us-east-1", credentials: CREDENTIALS, forcePathStyle: true, defaultsMode: "legacy" };

@@ -223,7 +223,8 @@ function tearNextRead(t: Test, size: number, at: number, write: () => void): voi
   };
   t.teardown(restore);
   fs.readFileSync = ((file: string | number, encoding?: "utf8") => {
-    if ((typeof file === "number" ? fs.fstatSync(file) : fs.statSync(file)).size !== size) return read(file, encoding);
+    if ((typeof file === "number" ? fs.fstatSync(file) : fs.statSync(file)).size !== size)
+      return read(file, { encoding: encoding as "utf8" });
     restore();
     const bytesNow = () => {
       if (typeof file === "string") return read(file);

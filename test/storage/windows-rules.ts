@@ -8,8 +8,7 @@
  * 3. A file that is locked by opening it cannot be opened again, and a file that is open cannot be locked.
  * 4. Every writable file has the mode 666, and `mkdirSync` returns a path that begins with `\\?\`.
  *
- * Besides, a virus scanner makes the first attempt to rename each file fail. And `rmSync` fails for a path beyond ASCII, as in
- * Node 24 before 24.13.1.
+ * Besides, a virus scanner makes the first attempt to rename each file fail.
  */
 
 import childProcess from "node:child_process";
@@ -194,12 +193,6 @@ export function playWindows(folder: string): void {
     const call = promises[name];
     if (call) promises[name] = async (...args) => withRules(name, call)(...args);
   }
-  const { rmSync } = fs;
-  calls.rmSync = (path, options) => {
-    if (`${path}`.startsWith(`${root}/`) && /\P{ASCII}/u.test(`${path}`))
-      throw new Error(`rmSync cannot remove ${path}`);
-    rmSync(path as string, options as fs.RmOptions);
-  };
   passOn();
   syncBuiltinESMExports();
   Object.defineProperty(process, "platform", { value: "win32", configurable: true });

@@ -1,7 +1,7 @@
 /** `ayes demo`, and its `checkout`: a process that changes a database, keys and files is killed in the middle, and all of them agree. */
 
 import { execFile } from "node:child_process";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -107,7 +107,7 @@ async function checkout(view: View): Promise<number> {
     }
     return isRight ? 0 : 1;
   } finally {
-    (await import("../../../storage/system.js")).removeSync(folder, { recursive: true, force: true, maxRetries: 3 });
+    rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   }
 }
 

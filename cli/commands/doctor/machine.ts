@@ -1,7 +1,6 @@
 /** Checks the computer: Node, memory, how many files and threads there may be, and the clock. */
 
 import { readFileSync } from "node:fs";
-import { nodeAdvice } from "../../../runtime/support/node-version.js";
 import { messageOf, tryOr } from "../../../runtime/support/thrown-values.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Check, CheckResult } from "./check.js";
@@ -13,19 +12,13 @@ const FILES_LEAST = 4096;
 /** A cluster of four nodes has some sixty threads; the rest is for other programs. */
 const THREADS_LEAST = 256;
 
-export const node: Check = {
-  name: "node",
-  look: async () => [await nodeVerdict(process.versions.node)],
-};
+export const node: Check = { name: "node", look: async () => [await nodeVerdict()] };
 
-/** Checks the version of Node, and whether the store loads: it is compiled for each kind of computer. */
-export async function nodeVerdict(version: string): Promise<CheckResult> {
-  const says = `Node ${version}`;
-  const fix = nodeAdvice(version);
-  if (fix !== undefined) return { says: `${says} is not supported`, fix };
+/** Checks whether the storage engine loads: it is compiled for each kind of computer. No command starts on an old Node. */
+async function nodeVerdict(): Promise<CheckResult> {
   try {
     await import("../../../storage/lmdb/environment.js");
-    return { says };
+    return { says: `Node ${process.versions.node}` };
   } catch (error) {
     const [reason] = messageOf(error).split("\n");
     const fix = "reinstall on this computer, including optional dependencies: npm ci";

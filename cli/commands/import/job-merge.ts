@@ -11,7 +11,6 @@ import { type Jobs, jobsIn } from "../../../runtime/jobs/jobs.js";
 import { BATCH_SIZE, chunksOf, entriesOf, readAll } from "../../../runtime/jobs/key-requests.js";
 import { dataKey, sentKey } from "../../../runtime/jobs/keys/layout.js";
 import { nameOf } from "../../../runtime/jobs/reports.js";
-import { groupBy } from "../../../runtime/participants/database/jobs/sql.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { Problem } from "../../terminal/problem.js";
 import { Spool } from "../export/spool.js";
@@ -176,7 +175,7 @@ export class JobMerge {
     const earlier = this.#stored?.kept ?? [];
     const isOpen = (one: Seen): boolean => one.position >= written || !one.isLasting || earlier.includes(idOf(one));
     const open = [...this.#subjects.values()].filter(isOpen);
-    for (const [queue, some] of groupBy(open, (one) => one.queue))
+    for (const [queue, some] of Map.groupBy(open, (one) => one.queue))
       for (const chunk of chunksOf(some, BATCH_SIZE)) await this.#compareSubjects(queue, chunk);
   }
 

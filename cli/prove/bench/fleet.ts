@@ -1,12 +1,11 @@
 /** Runs the clients of a benchmark: in this process for an embedded cluster, in workers for a remote one. */
 
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { childEnvironment, childFlags } from "../../../runtime/support/child-programs.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
-import { removeSync } from "../../../storage/system.js";
 import { count } from "../../terminal/measurements.js";
 import { type Board, drive, type Load, newTally, type Tally } from "./load.js";
 import { mergeHistories, type TapeFile, Tapes } from "./tape.js";
@@ -59,7 +58,7 @@ export function workerFleet(url: string, clients: number, history: string | unde
       // A worker that could not connect has written none.
       const there = parts.filter((part) => existsSync(part));
       await mergeHistories(there, history);
-      for (const part of there) removeSync(part);
+      for (const part of there) rmSync(part);
     },
   };
 }

@@ -1,9 +1,8 @@
 /** Opens a cluster: finds or makes its folder, locks it, and cleans up when that fails. */
 
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve as resolvePath } from "node:path";
-import { removeSync } from "../../../storage/system.js";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
@@ -129,7 +128,7 @@ function dataFolder(data = "ayes-data"): string {
 
 /** Removes a temporary folder, also when the program ends without closing its cluster. */
 function removalOf(folder: string): () => void {
-  const remove = () => removeSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  const remove = () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   const forget = onExit(() => {
     try {
       remove();

@@ -10,7 +10,6 @@ import { Rounds } from "../../async/background-loop.js";
 import { outsideScope } from "../../async/nesting.js";
 import { isRefusal, type LoopHealth, type Outages } from "../../diagnostics/outages.js";
 import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
-import { groupBy } from "../../participants/database/jobs/sql.js";
 import { draftOf } from "../job-draft.js";
 import type { JobRecord, KeyAccess, MovedJobs } from "../job-store.js";
 import { commit, mayPassIfSmaller, readEncoded } from "../key-requests.js";
@@ -66,7 +65,7 @@ export class KeysToTable {
   /** Moves the jobs of one queue, or of all queues. A queue whose jobs the table refuses does not hold up the other queues. */
   async run(only?: string): Promise<MovedJobs> {
     const [beganAt, refusals] = [Date.now(), new Map<string, AyesError>()];
-    for (let moved = 0; ; ) {
+    for (let moved = 0; ;) {
       let [running, isRepeated] = [0, false];
       const count = (batch: Batch): void => {
         moved += batch.jobs.length;
@@ -75,7 +74,7 @@ export class KeysToTable {
         isRepeated ||= batch.hasFollowers && (batch.jobs[0]?.sentAt ?? 0) <= beganAt;
       };
       for await (const page of jobKeys(this.#keys, only))
-        for (const [queue, keys] of groupBy(page, (key) => String(hiddenParts(key)[1])))
+        for (const [queue, keys] of Map.groupBy(page, (key) => String(hiddenParts(key)[1])))
           await this.#move(queue, keys, count).catch((error: unknown) => {
             if (!isRefusal(asAyesError(error))) throw error;
             refusals.set(queue, asAyesError(error));
@@ -117,7 +116,7 @@ export class KeysToTable {
 
   /** The size of the data is known only afterwards, so the batches start small. */
   async #move(queue: string, keys: readonly string[], onCommit: (batch: Batch) => void): Promise<void> {
-    for (let [start, size] = [0, FIRST_BATCH_SIZE]; start < keys.length; ) {
+    for (let [start, size] = [0, FIRST_BATCH_SIZE]; start < keys.length;) {
       try {
         const batch = await commit(this.#keys, async (t) => {
           const taken = await takeBatch(t, this.#keys, queue, keys.slice(start, start + size), size);

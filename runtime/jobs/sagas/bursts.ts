@@ -2,7 +2,6 @@
 
 import { AyesError } from "../../api/errors.js";
 import { Semaphore } from "../../async/semaphore.js";
-import { groupBy } from "../../participants/database/jobs/sql.js";
 import type { JobStore, KeyAccess, Located } from "../job-store.js";
 import type { JobSummary } from "../selection/summary.js";
 import { belongsToSaga, readHeads } from "./layout.js";
@@ -85,7 +84,7 @@ export class Bursts {
     const onChanged = (changed: readonly string[]): void => {
       for (const id of changed) results.set(id, true);
     };
-    for (const jobs of groupBy(plain, ({ state }) => state).values()) {
+    for (const jobs of Map.groupBy(plain, ({ state }) => state).values()) {
       const change = { action: "cancel", queue, jobs, keepMs, isUrgent: true, onChanged } as const;
       await store.writer.changeMany(change).catch((error: unknown) => {
         // Another transaction may hold one of the jobs, which must not fail the calls for the others.

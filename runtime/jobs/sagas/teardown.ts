@@ -5,7 +5,6 @@
 
 import { asAyesError } from "../../api/errors.js";
 import type { StoreTransaction } from "../../api/store.js";
-import { groupBy } from "../../participants/database/jobs/sql.js";
 import type { JobStore, KeyAccess } from "../job-store.js";
 import { inBatches, readAll } from "../key-requests.js";
 import { DEFAULT_POLICY } from "../policy.js";
@@ -108,7 +107,7 @@ export async function freeGroups(parts: Parts, run: string, rows: readonly StepR
 async function cancel({ keys, store, commit, teardown, version }: Round, children: readonly Child[]): Promise<void> {
   const others = children.filter(({ newest, head, lease }) => !newest || head || lease || newest.state === "running");
   const plain = children.flatMap((child) => (!others.includes(child) && child.newest) || []);
-  const batches = groupBy(plain, ({ queue, state }) => `${queue} ${state}`);
+  const batches = Map.groupBy(plain, ({ queue, state }) => `${queue} ${state}`);
   // The bulk change spares a job that has changed. This read shows that the jobs were found while they still had to stop.
   if ((await keys.read([teardownKey(teardown.run)]))[0]?.version !== version) return;
   const change = { action: "cancel", keepMs: DEFAULT_POLICY.keepMs, isUrgent: true } as const;

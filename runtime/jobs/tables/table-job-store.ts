@@ -6,7 +6,6 @@ import { currentScope } from "../../async/nesting.js";
 import type { Outages } from "../../diagnostics/outages.js";
 import type { Fingerprint } from "../../participants/database/jobs/job-tables.js";
 import { runScript } from "../../participants/database/jobs/script.js";
-import { groupBy } from "../../participants/database/jobs/sql.js";
 import { withTransaction } from "../commits/origin.js";
 import { needsNotice } from "../failure-notices.js";
 import type { Ending, JobChange, JobStore, JobTransaction, KeyAccess, NewJob, QueueListener } from "../job-store.js";
@@ -127,7 +126,7 @@ export class TableJobStore implements JobStore, JobWriter {
     const results = await (endings.some(isClosing) ? this.#finishClosing(endings) : this.#finisher.finish(endings));
     for (const { job } of endings) this.#reserve.delete(job);
     for (const { onFailure } of endings.filter(needsNotice)) this.announce(onFailure);
-    for (const [queue, some] of groupBy(endings, ({ job }) => job.queue)) {
+    for (const [queue, some] of Map.groupBy(endings, ({ job }) => job.queue)) {
       this.#noteEnded(
         queue,
         some.some(({ kind, job }) => kind !== "done" || mayUnblock(job)),

@@ -4,7 +4,6 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { deferred } from "../../async/deferred.js";
 
 const storage = new AsyncLocalStorage<HandlerScope>();
-let active = 0;
 
 export class HandlerScope {
   #isActive = false;
@@ -22,14 +21,10 @@ export class HandlerScope {
 
   enter<T>(handler: () => T): T {
     this.#isActive = true;
-    active += 1;
     return storage.run(this, handler);
   }
 
   leave(): void {
     this.#isActive = false;
-    active -= 1;
-    // On Node 20 and 22, an enabled storage slows down every promise of the process.
-    if (active === 0) storage.disable();
   }
 }

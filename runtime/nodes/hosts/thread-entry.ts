@@ -35,7 +35,7 @@ async function main({ spec, control, gate, flushSign, slots }: ThreadData): Prom
     openTransport: (deliver) => new PortTransport(deliver),
     serve: (node) => {
       exposeControl(node, {
-        post: (message, transferred) => control.postMessage(message, transferred ?? []),
+        post: (message, transferred) => control.postMessage(message, [...(transferred ?? [])]),
         listen: (listener) => control.on("message", listener),
       });
     },

@@ -39,7 +39,7 @@ export function startThread(spec: NodeSpec, events: HostEvents): Host {
   const control = new RemoteControl(
     spec.self,
     {
-      post: (message, transferred) => near.postMessage(message, transferred ?? []),
+      post: (message, transferred) => near.postMessage(message, [...(transferred ?? [])]),
       listen: (listener) => near.on("message", listener),
     },
     board.exited,

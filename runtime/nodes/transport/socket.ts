@@ -2,14 +2,14 @@
 
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync } from "node:fs";
+import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer, connect as dial, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { type Fields, isCount, isOne, isText, record } from "../../../actors/data/shape.js";
 import type { Envelope } from "../../../actors/message.js";
 import type { Address } from "../../../actors/transaction.js";
-import { isOutOfSpace, memoryFolder, removeSync, socketPath } from "../../../storage/system.js";
+import { isOutOfSpace, memoryFolder, socketPath } from "../../../storage/system.js";
 import { CONGESTED_BYTES, withoutReadResults } from "../../network/congestion.js";
 import { encodeFrame, FrameReader } from "../../network/frames.js";
 import { isDiskFull } from "../../support/thrown-values.js";
@@ -67,7 +67,7 @@ export class SocketTransport implements Transport {
     const isFile = process.platform !== "win32";
     if (isFile) {
       restoreFolder(folder);
-      removeSync(path, { force: true });
+      rmSync(path, { force: true });
     }
     // Closing a server removes its path and keeps its connections, so this has to come first.
     this.#server?.close();
@@ -125,7 +125,7 @@ export class SocketTransport implements Transport {
       // The peer has probably died, and will dial again after its restart.
       this.#restoreSocket();
     });
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       try {
         for (const frame of reader.push(chunk)) {
           if (hello) this.#receive(frame, hello);
@@ -187,10 +187,10 @@ const SOCKET_FOLDER_BYTES = 88;
  */
 export async function makeSocketFolder(folder: string): Promise<string> {
   const links = join(folder, "links");
-  removeSync(links, { recursive: true, force: true });
+  rmSync(links, { recursive: true, force: true });
   if (Buffer.byteLength(links) <= SOCKET_FOLDER_BYTES) {
     if (isMade(links) && (await canListen(links))) return links;
-    removeSync(links, { recursive: true, force: true });
+    rmSync(links, { recursive: true, force: true });
   }
   try {
     return mkdtempSync(join(tmpdir(), TEMPORARY_PREFIX));
@@ -207,8 +207,7 @@ function spareFolderOf(folder: string): string {
 
 export function removeSocketFolder(folder: string): void {
   const spare = spareFolderOf(folder);
-  for (const path of isOwnFolder(spare) ? [folder, spare] : [folder])
-    removeSync(path, { recursive: true, force: true });
+  for (const path of isOwnFolder(spare) ? [folder, spare] : [folder]) rmSync(path, { recursive: true, force: true });
 }
 
 /** Creates the folder again if a clean-up has removed it. Another user may have taken its name in the meantime. */

@@ -56,7 +56,7 @@ function inKysely(trx: object, file: SqliteFile): ApplicationTransaction {
   };
 }
 
-/** `node:sqlite` has no such property before Node 22.16. */
+/** A connection that the application opens itself may have neither property. */
 function isInTransaction(db: SqliteDatabase): boolean {
   return Boolean(propertyAt(db, "inTransaction") ?? propertyAt(db, "isTransaction") ?? !isIdle(db));
 }

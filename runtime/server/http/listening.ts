@@ -14,7 +14,7 @@ import { errorForClient } from "./incidents.js";
 import type { ServedLink } from "./link-server.js";
 import type { CheckedPlace } from "./place.js";
 import { answerToError } from "./protocol/answers.js";
-import { ServedMessage } from "./protocol/upgrade-offers.js";
+import { shouldUpgradeCallback } from "./protocol/upgrade-offers.js";
 import type { HttpApp } from "./route.js";
 
 const HEADERS_TIMEOUT_MS = 10_000;
@@ -31,7 +31,7 @@ export function serverOf(
   const headersTimeout = Math.min(HEADERS_TIMEOUT_MS, capacity.patienceMs);
   // Bodies have no time-out here: `piecesOf` and `readBody` limit how long a client may be silent.
   const settings = {
-    IncomingMessage: ServedMessage,
+    shouldUpgradeCallback,
     requestTimeout: 0,
     headersTimeout,
     connectionsCheckingInterval: headersTimeout / 10,

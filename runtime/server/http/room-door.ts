@@ -20,7 +20,7 @@ import { Capacity } from "./capacity.js";
 import { listen } from "./listening.js";
 import { type Answer, answerToError, HttpError, refusal } from "./protocol/answers.js";
 import { refusalOf } from "./protocol/guard.js";
-import { ServedMessage } from "./protocol/upgrade-offers.js";
+import { shouldUpgradeCallback } from "./protocol/upgrade-offers.js";
 
 /** The cluster whose room it is. */
 type Target = ConnectOptions & { url: string };
@@ -53,7 +53,7 @@ export async function openDoor({ target, host, port }: DoorOptions): Promise<Doo
   }
   const key = Array.from({ length: KEY_CHARACTERS }, () => ALPHABET[randomInt(ALPHABET.length)]).join("");
   const doorkeeper = new Doorkeeper(target, host, key);
-  const server = createServer({ IncomingMessage: ServedMessage, requestTimeout: 0, headersTimeout: 10_000 });
+  const server = createServer({ shouldUpgradeCallback, requestTimeout: 0, headersTimeout: 10_000 });
   new Capacity({ limits: LIMITS }).guard(server, (incoming, outgoing) => doorkeeper.admit(incoming, outgoing));
   const { url } = await listen(server, { host, port, certificate: undefined });
   const close = async () => {

@@ -1,7 +1,6 @@
 /** Checks what people in the room type. Names and texts may be hostile: pages show them as text, never as markup. */
 
 import { AyesError } from "../../api/errors.js";
-import { isWellFormed } from "../../support/json-shape.js";
 import { mustBe } from "../../validation/expectations.js";
 import { checkInteger } from "../../validation/numbers.js";
 import type { Choice, Part } from "./scene.js";
@@ -53,6 +52,7 @@ function checkText(text: unknown, what: string, most: number): string {
   if (text.trim() === "") throw new AyesError("invalid", `${what} is empty`);
   if (text.length > most)
     throw new AyesError("too-large", `${what} has ${text.length} characters, but the limit is ${most}`);
-  if (!isWellFormed(text)) throw new AyesError("invalid", `${what} is not valid Unicode: it contains a lone surrogate`);
+  if (!text.isWellFormed())
+    throw new AyesError("invalid", `${what} is not valid Unicode: it contains a lone surrogate`);
   return text;
 }

@@ -26,13 +26,11 @@ export async function startServer(): Promise<PostgresServer> {
 
 export function hasPeers(): boolean {
   try {
-    if (Number.parseInt(process.versions.node, 10) >= 22) return Boolean(requirePeer.resolve("pg-boss"));
+    return Boolean(requirePeer.resolve("pg-boss"));
   } catch {
     // The message below says what to install.
   }
-  console.error(
-    `The comparison with pg-boss and Graphile Worker needs Node 22.18 or newer, and npm ci --prefix ${PROJECTS}`,
-  );
+  console.error(`The comparison with pg-boss and Graphile Worker needs npm ci --prefix ${PROJECTS}`);
   return false;
 }
 
@@ -94,7 +92,7 @@ async function heldRows({ usual, stressed, server }: Pair): Promise<Row[]> {
   const pool = new Pool(server.options);
   const [free, held]: [number[], number[]] = [[], []];
   await inTransaction(pool, async () => {
-    for (const until = performance.now() + HELD_MS; performance.now() < until; ) {
+    for (const until = performance.now() + HELD_MS; performance.now() < until;) {
       free.push(await usual.turn(1, EMPTY));
       held.push(await stressed.turn(1, EMPTY));
     }

@@ -1,6 +1,6 @@
 /**
- * The job queues that are compared, behind one interface. pg-boss and Graphile Worker are installed in `test/examples/projects`, need
- * Node 22.18 or newer, and are tuned for throughput as their manuals advise.
+ * The job queues that are compared, behind one interface. pg-boss and Graphile Worker are installed in `test/examples/projects`, and
+ * are tuned for throughput as their manuals advise.
  */
 
 import { createRequire } from "node:module";

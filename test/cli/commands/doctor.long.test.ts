@@ -19,7 +19,7 @@ import { generate } from "selfsigned";
 import type { Check, CheckResult, Deployment } from "../../../cli/commands/doctor/check.js";
 import { flushes, space } from "../../../cli/commands/doctor/disk.js";
 import { lock, rights, stores } from "../../../cli/commands/doctor/folder.js";
-import { clock, clockVerdict, memoryVerdict, nodeVerdict } from "../../../cli/commands/doctor/machine.js";
+import { clock, clockVerdict, memoryVerdict } from "../../../cli/commands/doctor/machine.js";
 import { certificate, port, tokens } from "../../../cli/commands/doctor/reach.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
@@ -45,7 +45,7 @@ async function look(check: Check, about: Partial<Deployment> = {}): Promise<Chec
 function copyFor(t: Test): string {
   const copy = join(temporaryFolder(t), "copy");
   cpSync(data, copy, { recursive: true });
-  // Since Node 22, `cpSync` does not copy the mode of a folder.
+  // `cpSync` does not copy the mode of a folder.
   chmodSync(copy, 0o700);
   return copy;
 }
@@ -251,11 +251,7 @@ t.test("tokens: one that ends soon, a file that others may read, and none where 
   t.match(ran, { code: 1, out: /^finding\ttokens\tother users can access .*chmod 600/m });
 });
 
-t.test("an old Node, and little memory", async (t) => {
-  for (const old of ["18.20.8", "20.18.3", "21.7.3", "22.1.0"]) {
-    t.match(await nodeVerdict(old), { says: new RegExp(`Node ${old} is not`), fix: /install Node 24, or/ });
-  }
-  for (const fit of ["20.19.0", "22.2.0", "23.0.0", "26.0.0"]) t.match(await nodeVerdict(fit), { fix: undefined });
+t.test("little memory", async (t) => {
   t.match(memoryVerdict(100 * 1024 ** 2), { says: /100 MiB .*less than the 350 MiB .*512 MiB/, fix: /fewer replicas/ });
   t.equal(memoryVerdict(450 * 1024 ** 2).fix, undefined, "a container with 512 MiB is enough");
 });

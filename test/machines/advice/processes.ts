@@ -8,7 +8,6 @@ import { until } from "../../../cli/terminal/polling.js";
 import { onExit } from "../../../runtime/support/on-exit.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { type Ended, MAIN, runAyes } from "../../cli/ayes.js";
-import { LATE_OPTIMIZATION } from "../../servers/node-flags.js";
 import { COORDINATOR } from "./stories.js";
 
 /** `refused`: the process has ended by itself, and its log says why. */
@@ -55,7 +54,7 @@ export class Processes {
     const list = this.members.map((member) => `${member}=${this.address(member)}`).join();
     const role = name === COORDINATOR ? ["coordinator", "--participants", list] : ["participant"];
     const words = [...role, "--id", name, "--port", this.#port(name), "--data", name, ...flags];
-    const child = spawn(process.execPath, [...LATE_OPTIMIZATION, MAIN, ...words], {
+    const child = spawn(process.execPath, [MAIN, ...words], {
       cwd: this.folder,
       env: this.environment,
     });

@@ -7,7 +7,7 @@ import { t } from "../../tap.js";
 
 const NESTED = { code: "invalid", message: /transactions cannot be nested/ };
 
-/** Node 20 and 22 name a promise as the running resource only while they call hooks for promises. */
+/** Node names a promise as the running resource only while it calls hooks for promises. */
 async function hasPromiseHooks(): Promise<boolean> {
   await nextTurn();
   await undefined;

@@ -1,6 +1,5 @@
 /** The client libraries through which the application reaches its databases. */
 
-import { isBuiltin } from "node:module";
 import type * as Ayes from "../../../runtime/client.js";
 import { load } from "../../combinations/client.js";
 
@@ -97,13 +96,9 @@ export const LIBRARIES: Record<LibraryName, Library> = {
   },
 };
 
-/** better-sqlite3 is compiled for the Node that installed it, and CI also runs a newer Node, which has a driver of its own. */
 export function openSqlite(file: string, timeout = 5000): Sqlite {
   type Driver = new (file: string) => Sqlite;
-  const Opened = isBuiltin("node:sqlite")
-    ? load<{ DatabaseSync: Driver }>("node:sqlite").DatabaseSync
-    : load<Driver>("better-sqlite3");
-  const connection = new Opened(file);
+  const connection = new (load<{ DatabaseSync: Driver }>("node:sqlite").DatabaseSync)(file);
   connection.exec(`pragma busy_timeout = ${timeout}`);
   return connection;
 }

@@ -1,7 +1,6 @@
 /** The faults of the workload. Each one begins, and resolves with the function that ends it. */
 
 import { execFile } from "node:child_process";
-import { isBuiltin } from "node:module";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { Random } from "../../../cli/prove/simulation/random.js";
@@ -15,10 +14,8 @@ type Fault = { durations: number[]; begin(scene: Scene): Promise<Heal | undefine
 
 /** These outlast a heartbeat, a lease, the deadline of a statement, and half a minute of retries. */
 const STALLS = [2, 6, 14, 36];
-/** The command finds its database drivers from this folder. It must find better-sqlite3 only if `openSqlite` uses that driver. */
-const DRIVERS = fileURLToPath(
-  new URL(isBuiltin("node:sqlite") ? "../../../../" : "../../../../test/examples/projects/", import.meta.url),
-);
+/** The command finds its database drivers from this folder, which lacks better-sqlite3. So it uses `node:sqlite`, like the application. */
+const DRIVERS = fileURLToPath(new URL("../../../../", import.meta.url));
 
 const faults = {
   kill: { durations: [0], begin: ({ fleet, slot }) => fleet.kill(slot) },

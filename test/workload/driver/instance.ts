@@ -2,7 +2,6 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { pauseFor } from "../../limits.js";
-import { LATE_OPTIMIZATION } from "../../servers/node-flags.js";
 import type { Commands, Message, Reply } from "../application/main.js";
 import type { HistoryFile } from "../history-file.js";
 import type { Event, Start } from "../model/history.js";
@@ -30,7 +29,7 @@ export class Instance {
     const { NODE_OPTIONS: _, ...env } = process.env;
     const child = fork(PROGRAM, [history.path], {
       env,
-      execArgv: [...LATE_OPTIMIZATION],
+      execArgv: [],
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     });
     this.#child = child;

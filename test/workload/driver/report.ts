@@ -1,15 +1,15 @@
 /** Describes the result of a run. */
 
 import { historyOf } from "../model/check.js";
-import { groupBy, isExpiry, Model } from "../model/model.js";
+import { isExpiry, Model } from "../model/model.js";
 import { sagasOf } from "../model/sagas.js";
 import type { Result } from "./workload.js";
 
 /** The numbers show whether the run has exercised what it checks. */
 export function summaryOf({ options: { setup, seed }, events }: Result): string {
   const model = new Model(events);
-  const calls = groupBy([...model.calls.values()], ({ reported }) => reported);
-  const outcomes = ["committed", "aborted", "unknown"].map(
+  const calls = Map.groupBy([...model.calls.values()], ({ reported }) => reported);
+  const outcomes = (["committed", "aborted", "unknown"] as const).map(
     (outcome) => `${calls.get(outcome)?.length ?? 0} ${outcome}`,
   );
   const expired = model.jobs.flatMap(({ stored }) => stored?.errors.filter(isExpiry) ?? []).length;
@@ -42,7 +42,7 @@ export function failureOf({ options, events, violations, file }: Result): string
     package: options.package,
   });
   return [
-    ...[...groupBy(violations, ({ rule }) => rule)].flatMap(([rule, [first, ...others]]) => [
+    ...[...Map.groupBy(violations, ({ rule }) => rule)].flatMap(([rule, [first, ...others]]) => [
       `${rule}: ${first?.text}${others.length > 0 ? ` (and ${others.length} more)` : ""}`,
       ...historyOf(events, first?.tokens ?? []).map((line) => `  ${line}`),
     ]),

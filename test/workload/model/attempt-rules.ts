@@ -1,7 +1,7 @@
 /** What becomes of a job: its attempts, its leases, its `job.transaction` and its last state. */
 
 import type { StoredError, StoredJob } from "./history.js";
-import { finalRunOf, groupBy, isExpiry, type Job, type Model, pidOf, type Run, runOf } from "./model.js";
+import { finalRunOf, isExpiry, type Job, type Model, pidOf, type Run, runOf } from "./model.js";
 import { isPrivate, LEASE_MS, policyOf, REPORTING_MS } from "./queues.js";
 import type { Rules } from "./rule.js";
 
@@ -61,7 +61,7 @@ export const ATTEMPT_RULES: Rules = {
 
   *"failure-notice"(model) {
     for (const { tokens } of model.all("notices")) {
-      const notices = groupBy(tokens, String);
+      const notices = Map.groupBy(tokens, String);
       for (const job of model.jobs) {
         const count = notices.get(job.token)?.length ?? 0;
         const state = job.stored?.state;
@@ -113,7 +113,7 @@ export const ATTEMPT_RULES: Rules = {
   *"repeated-run"(model) {
     for (const [job, { errors }] of fullyRecorded(model)) {
       const counted = job.runs.filter(({ ending, signal }) => ending !== "snooze" && signal?.code !== "closed");
-      for (const [attempt, { length }] of groupBy(counted, (run) => String(run.attempt))) {
+      for (const [attempt, { length }] of Map.groupBy(counted, (run) => String(run.attempt))) {
         if (length > 1) yield [`attempt ${attempt} of job ${job.token} has run ${length} times`, job];
       }
       for (const { attempt, ending } of counted) {

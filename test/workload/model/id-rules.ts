@@ -1,6 +1,6 @@
 /** An id belongs to one job at a time. The jobs are the roots of the trees, with or without steps. */
 
-import { groupBy, type Model, NEVER } from "./model.js";
+import { type Model, NEVER } from "./model.js";
 import { LEASE_MS } from "./queues.js";
 import type { Rules } from "./rule.js";
 import { EVENT } from "./saga-history.js";
@@ -35,7 +35,7 @@ export const ID_RULES: Rules = {
 
 /** Each root, with the other sends of its id that may have committed. */
 function* familiesOf(model: Model): Iterable<{ job: Saga; others: Saga[] }> {
-  for (const family of groupBy(rootsOf(model), ({ send }) => `${send.queue}/${send.id}`).values()) {
+  for (const family of Map.groupBy(rootsOf(model), ({ send }) => `${send.queue}/${send.id}`).values()) {
     for (const job of family)
       yield { job, others: family.filter((other) => other !== job && other.send.outcome !== "aborted") };
   }

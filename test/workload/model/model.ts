@@ -38,10 +38,10 @@ export class Model {
   readonly #disturbances: (Span & { cause: string })[];
 
   constructor(events: readonly Event[]) {
-    this.#events = groupBy(events, ({ type }) => type);
+    this.#events = Map.groupBy(events, ({ type }) => type);
     this.calls = new Map(this.#timedCalls().map((call) => [call.name, call]));
     this.runs = this.#timedRuns();
-    const runs = groupBy(this.runs, ({ token }) => token);
+    const runs = Map.groupBy(this.runs, ({ token }) => token);
     const stored = new Map(this.stored.map((job) => [job.token, job]));
     this.jobs = [...this.calls.values()].flatMap((call) =>
       sendsOf(call).map((send): Job => {
@@ -49,7 +49,7 @@ export class Model {
         return { ...send, call, outcome, runs: runs.get(send.token) ?? [], stored: stored.get(send.token) };
       }),
     );
-    this.families = groupBy(this.jobs, keyOf);
+    this.families = Map.groupBy(this.jobs, keyOf);
     this.#disturbances = this.#findDisturbances();
   }
 
@@ -158,10 +158,4 @@ export function runOf({ runs }: Job, error: StoredError): Run | undefined {
 
 export function finalRunOf({ runs, stored }: Job): Run | undefined {
   return runs.find(({ run }) => stored?.state === "done" && stored.result === run);
-}
-
-export function groupBy<Item>(items: readonly Item[], nameOf: (item: Item) => string): Map<string, Item[]> {
-  const groups = new Map<string, Item[]>();
-  for (const item of items) groups.get(nameOf(item))?.push(item) ?? groups.set(nameOf(item), [item]);
-  return groups;
 }

@@ -1,6 +1,6 @@
 /** When jobs run: groups, priorities, delays and limits. A handler can outlive its lease, so it counts only while it holds the lease. */
 
-import { finalRunOf, groupBy, type Job, type Model, NEVER, precedes, runOf, type Span } from "./model.js";
+import { finalRunOf, type Job, type Model, NEVER, precedes, runOf, type Span } from "./model.js";
 import { BACKOFF_MS, isPrivate, policyOf, RECOVERY_MS } from "./queues.js";
 import type { Finding, Rules } from "./rule.js";
 
@@ -28,12 +28,12 @@ export const ORDER_RULES: Rules = {
   },
 
   *"global-concurrency"(model) {
-    for (const [queue, jobs] of groupBy(model.jobs, ({ queue }) => queue))
+    for (const [queue, jobs] of Map.groupBy(model.jobs, ({ queue }) => queue))
       yield* overlaps(`queue ${queue}`, jobs.flatMap(leasesOf), policyOf(queue).globalConcurrency ?? NEVER);
   },
 
   *concurrency(model) {
-    for (const [worker, runs] of groupBy(model.runs, ({ worker }) => worker)) {
+    for (const [worker, runs] of Map.groupBy(model.runs, ({ worker }) => worker)) {
       const spans = runs.map(({ token, at, endedAt, signal }) => ({
         token,
         from: at,
@@ -44,7 +44,7 @@ export const ORDER_RULES: Rules = {
   },
 
   *"rate-limit"(model) {
-    for (const [queue, jobs] of groupBy(model.jobs, ({ queue }) => queue)) {
+    for (const [queue, jobs] of Map.groupBy(model.jobs, ({ queue }) => queue)) {
       const { rateLimit } = policyOf(queue);
       if (!rateLimit) continue;
       const windows = jobs.flatMap(({ token, stored }) => {
@@ -84,7 +84,7 @@ export const ORDER_RULES: Rules = {
   *priority(model) {
     const isPlain = ({ queue, group, delayMs, id, runs, stored }: Job): boolean =>
       isPrivate(queue) && (group ?? delayMs ?? id) === undefined && runs.length === 1 && stored?.attempt === 1;
-    for (const jobs of groupBy(model.jobs.filter(isPlain), ({ queue }) => queue).values()) {
+    for (const jobs of Map.groupBy(model.jobs.filter(isPlain), ({ queue }) => queue).values()) {
       for (const high of jobs) {
         const claimedAt = high.stored?.startedAt ?? 0;
         const { from, to } = high.call;
@@ -105,7 +105,7 @@ export const ORDER_RULES: Rules = {
 /** A replacement can keep the group of the job that it replaces, so the stored group counts for it. */
 function groupsOf({ jobs }: Model): Map<string, Job[]> {
   const groupOf = (job: Job): string | undefined => (job.replace ? job.stored?.group : job.group);
-  return groupBy(
+  return Map.groupBy(
     jobs.filter((job) => job.stored && groupOf(job) !== undefined),
     (job) => `${job.queue}/${groupOf(job)}`,
   );

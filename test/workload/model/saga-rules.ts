@@ -1,6 +1,6 @@
 /** The effects of sagas: each belongs to a saga that has succeeded or passed its pivot, or is compensated once and in the right order. */
 
-import { groupBy, type Model } from "./model.js";
+import type { Model } from "./model.js";
 import type { Finding, Rules } from "./rule.js";
 import { type Action, actionsOf } from "./saga-history.js";
 import { firstOf, type Saga, sagasOf } from "./sagas.js";
@@ -14,7 +14,7 @@ export const SAGA_RULES: Rules = {
       const { token, stored, hasSucceeded } = saga;
       if (stored && !saga.mayHaveLostRow && (stored.state === "done") !== hasSucceeded)
         yield [`saga ${token} is ${stored.state}, which contradicts its last commit`, saga];
-      for (const [name, { length }] of groupBy(saga.effects, ({ name }) => name)) {
+      for (const [name, { length }] of Map.groupBy(saga.effects, ({ name }) => name)) {
         if (length > 1 && !name.startsWith("undo ") && !saga.mayRestart)
           yield [`${name} of saga ${token} has committed ${length} times`, saga];
       }
@@ -55,11 +55,11 @@ export const SAGA_RULES: Rules = {
     const asked = sagasOf(model).flatMap((saga) =>
       saga.events("asked").map(({ action, key }) => ({ saga, key, call: `${saga.token} ${action}` })),
     );
-    for (const [key, [first, ...others]] of groupBy(asked, ({ key }) => key)) {
+    for (const [key, [first, ...others]] of Map.groupBy(asked, ({ key }) => key)) {
       const other = others.find(({ call }) => call !== first?.call);
       if (first && other) yield [`the calls ${first.call} and ${other.call} share the key ${key}`, first.saga];
     }
-    for (const [call, [first, ...others]] of groupBy(asked, ({ call }) => call)) {
+    for (const [call, [first, ...others]] of Map.groupBy(asked, ({ call }) => call)) {
       if (first && !first.saga.mayRestart && others.some(({ key }) => key !== first.key))
         yield [`the call ${call} has more than one key`, first.saga];
     }

@@ -1,7 +1,7 @@
 /** Derives from a history what is certain about each saga and its children. */
 
 import type { EventOf, StoredJob } from "./history.js";
-import { groupBy, type Model, NEVER, type TimedCall } from "./model.js";
+import { type Model, NEVER, type TimedCall } from "./model.js";
 import { LEASE_MS } from "./queues.js";
 import { type Action, actionsOf, BY_GROUP, BY_ID, type Command, type Effect, type Plan } from "./saga-history.js";
 
@@ -186,7 +186,7 @@ export class Saga {
 type Index = ReturnType<typeof indexOf>;
 
 function indexOf(model: Model) {
-  const byToken = <Item extends { token: string }>(items: Item[]) => groupBy(items, ({ token }) => token);
+  const byToken = <Item extends { token: string }>(items: Item[]) => Map.groupBy(items, ({ token }) => token);
   const byName = <Item extends { run: string }>(items: Item[]) => new Map(items.map((item) => [item.run, item]));
   const [worked, ends] = [byName(model.all("worked")), byName(model.all("saga-ended"))];
   const signals = byName(model.all("signalled"));
@@ -207,7 +207,7 @@ function indexOf(model: Model) {
   ].flat();
   return {
     runs: byToken(runs),
-    byRun: groupBy(ofRuns, ({ run }) => run),
+    byRun: Map.groupBy(ofRuns, ({ run }) => run),
     effects: byToken(effects),
     undoStarts: byToken(model.all("undo-started")),
     seen: byToken(model.all("seen")),

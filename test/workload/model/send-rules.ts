@@ -1,12 +1,12 @@
 /** Which jobs exist: each committed send has its job, unless an id deduplicates or replaces it, and no other job exists. */
 
-import { groupBy, type Job, keyOf, type Model, NEVER, precedes, sendsOf } from "./model.js";
+import { type Job, keyOf, type Model, NEVER, precedes, sendsOf } from "./model.js";
 import type { Finding, Rules } from "./rule.js";
 
 export const SEND_RULES: Rules = {
   *atomicity(model) {
-    for (const [place, events] of groupBy(model.all("witnesses"), ({ place }) => place)) {
-      const found = groupBy(
+    for (const [place, events] of Map.groupBy(model.all("witnesses"), ({ place }) => place)) {
+      const found = Map.groupBy(
         events.flatMap(({ names }) => names),
         String,
       );
@@ -35,7 +35,7 @@ export const SEND_RULES: Rules = {
 
   *invented(model) {
     const possible = new Map(model.jobs.filter(({ outcome }) => outcome !== "aborted").map((job) => [job.token, job]));
-    for (const [token, traces] of groupBy([...model.runs, ...model.stored], ({ token }) => token)) {
+    for (const [token, traces] of Map.groupBy([...model.runs, ...model.stored], ({ token }) => token)) {
       const job = possible.get(token);
       if (!job) yield [`job ${token} exists, but its send was rolled back or never made`, { token }];
       else if (traces.some(({ queue, id }) => queue !== job.queue || id !== (job.id ?? traces[0]?.id)))
@@ -45,7 +45,7 @@ export const SEND_RULES: Rules = {
 
   *"one-state"(model) {
     for (const { listed, current } of model.all("stored")) {
-      const rows = groupBy(listed, ({ token }) => token);
+      const rows = Map.groupBy(listed, ({ token }) => token);
       for (const [token, { length }] of rows)
         if (length > 1) yield [`job ${token} is listed ${length} times`, { token }];
       for (const job of current) {
@@ -57,7 +57,7 @@ export const SEND_RULES: Rules = {
 
   *"partial-batch"({ jobs }) {
     const unnamed = jobs.filter(({ id, call }) => id === undefined && call.operation === "send-many");
-    for (const [name, batch] of groupBy(unnamed, ({ call }) => call.name)) {
+    for (const [name, batch] of Map.groupBy(unnamed, ({ call }) => call.name)) {
       if (new Set(batch.map(({ stored }) => !stored)).size > 1)
         yield [`call ${name} has sent only some of its jobs`, ...batch];
     }

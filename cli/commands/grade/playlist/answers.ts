@@ -52,7 +52,7 @@ export async function converse(
   const reader = new AnswerReader(framing);
   const socket = await reached(port, withinMs);
   socket.on("error", (error: NodeJS.ErrnoException) => broken(String(error.code)));
-  socket.on("data", (chunk) => {
+  socket.on("data", (chunk: Buffer) => {
     try {
       for (const answer of reader.push(chunk)) hear(answer);
     } catch (error) {

@@ -1,10 +1,9 @@
 /** Names the draft of a file that a command writes. Each run has its own draft, and removes the drafts of killed runs. */
 
 import { createHash, randomBytes } from "node:crypto";
-import { lstatSync, readdirSync } from "node:fs";
+import { lstatSync, readdirSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
-import { removeSync } from "../../../../storage/system.js";
 import { tryOr } from "../../../support/thrown-values.js";
 import { isRunning, ownProcess } from "./lock-note.js";
 
@@ -25,7 +24,7 @@ export function ownDraft(target: string): string {
     const isKilled = (): boolean =>
       (place === here && !isRunning(Number(writer))) || lstatSync(path).mtimeMs < Date.now() - ABANDONED_MS;
     // The draft may belong to another user, or another run may have just removed it.
-    if (place) tryOr(undefined, () => isKilled() && removeSync(path, { recursive: true }));
+    if (place) tryOr(undefined, () => isKilled() && rmSync(path, { recursive: true }));
   }
   return join(folder, `ayes-${here}-${pid}-${randomBytes(4).toString("hex")}.part`);
 }

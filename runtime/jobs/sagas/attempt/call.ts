@@ -39,8 +39,6 @@ export function callWithin(
       clearTimeout(timer);
       outer.removeEventListener("abort", onAbort);
       running.delete(call);
-      // On Node 20 and 22, an enabled storage slows down every promise of the process.
-      if (running.size === 0) inside.disable();
       resolve(answer);
     };
     const cutOff = (error: unknown): void => {

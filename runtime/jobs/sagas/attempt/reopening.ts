@@ -1,7 +1,6 @@
 /** Lets the children run again that a retry of their parent reopens. The replay does it, because only the handler has their data. */
 
 import type { StoreTransaction } from "../../../api/store.js";
-import { groupBy } from "../../../participants/database/jobs/sql.js";
 import { draftOf } from "../../job-draft.js";
 import type { NewJob } from "../../job-store.js";
 import { inBatches } from "../../key-requests.js";
@@ -78,7 +77,7 @@ async function actionFor({ keys }: StepHost, child: Child): Promise<Plan["action
 
 async function retryAll({ sagas }: StepHost, plans: readonly Plan[]): Promise<void> {
   const failed = plans.flatMap(({ action, child }) => (action === "retry" && child.newest) || []);
-  for (const [queue, jobs] of groupBy(failed, (job) => job.queue))
+  for (const [queue, jobs] of Map.groupBy(failed, (job) => job.queue))
     await sagas.operations.changeMany({ action: "retry", queue, jobs, keepMs: 0 }, []);
 }
 

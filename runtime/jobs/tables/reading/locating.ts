@@ -3,7 +3,7 @@
 import { q, trusted } from "../../../participants/database/fragment.js";
 import { JOBS_TABLE, OWNER, REPLACED } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
-import { columns, flag, groupBy, type Sql, withIds } from "../../../participants/database/jobs/sql.js";
+import { columns, flag, type Sql, withIds } from "../../../participants/database/jobs/sql.js";
 import type { Located, NewJob } from "../../job-store.js";
 import { chunksOf } from "../../key-requests.js";
 import { EXPIRY_GRACE_MS } from "../../policy.js";
@@ -46,7 +46,7 @@ export function* isReplaced(sql: Sql, job: { queue: string; id: string; sentAt: 
 export function* addressingEvents(sql: Sql, jobs: readonly NewJob[]): Script<(job: NewJob) => NewJob> {
   const recipients = recipientsOf(jobs);
   const sendTimes = new Map<string, number>();
-  for (const [queue, names] of groupBy(recipients, (name) => name.queue)) {
+  for (const [queue, names] of Map.groupBy(recipients, (name) => name.queue)) {
     for (const some of chunksOf([...new Set(names.map(({ id }) => id))], IDS_PER_QUERY)) {
       const rows = yield [
         q`select ${columns(sql.storedText("id"), "sent_at")} ${withIds(sql, queue, some)} and reserved = ${OWNER} and kept_until is null`,

@@ -4,7 +4,7 @@ import type { Row } from "../../../participants/database/adapter.js";
 import { type Fragment, listOf, q } from "../../../participants/database/fragment.js";
 import { STAGE, TURN } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
-import { columns, groupBy, inStage, type Sql } from "../../../participants/database/jobs/sql.js";
+import { columns, inStage, type Sql } from "../../../participants/database/jobs/sql.js";
 import type { QueueStats } from "../../job-store.js";
 import { chunksOf } from "../../key-requests.js";
 import {
@@ -55,7 +55,7 @@ export function* gatheringStats(sql: Sql): Script<QueueStats[]> {
   const active = withDone.filter(([, ageMs]) => Number(ageMs) < RECENT_MS).map(([queue]) => String(queue));
   const size = sampleSizeFor(active.length);
   for (const some of chunksOf(active, QUEUES_PER_SAMPLE)) {
-    const samples = groupBy(yield sql.onPrimary(samplesIn(sql, some, size)), ([queue]) => String(queue));
+    const samples = Map.groupBy(yield sql.onPrimary(samplesIn(sql, some, size)), ([queue]) => String(queue));
     for (const [queue, rows] of samples) {
       const sample = rows.map(sampleIn);
       const counted = isPartial(sample, size) ? yield sql.onPrimary(recentCountIn(sql, queue, sample)) : [];

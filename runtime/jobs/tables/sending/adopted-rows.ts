@@ -9,7 +9,6 @@ import {
   cellsOf,
   columns,
   flag,
-  groupBy,
   IS_FINISHED,
   type Sql,
   update,
@@ -27,11 +26,11 @@ import { placeOf, sharedColumns, tableOf } from "./inserts.js";
  */
 export function* adoptStatements(sql: Sql, all: readonly JobRecord[]): Script<Fragment[]> {
   const statements: Fragment[] = [];
-  for (const [queue, some] of groupBy(all, (job) => job.queue)) {
+  for (const [queue, some] of Map.groupBy(all, (job) => job.queue)) {
     const isOver = flag(q`${IS_FINISHED} and lease is null`);
     const selected = columns(sql.storedText("id"), "sent_at", "state", "number", "reserved", isOver);
     const found = yield [q`select ${selected} ${withIds(sql, queue, [...new Set(some.map(({ id }) => id))])}`];
-    const rows = groupBy(found, ([id]) => sql.idIn(id));
+    const rows = Map.groupBy(found, ([id]) => sql.idIn(id));
     const jobs = some.filter((job) => !rows.get(job.id)?.some(([, sentAt, state]) => isCopy(job, sentAt, state)));
     // Of several jobs with one id, the unfinished one or else the newest one owns it.
     const candidates = [...jobs.filter(isFinished), ...jobs.filter((job) => !isFinished(job))];

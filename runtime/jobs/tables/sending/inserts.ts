@@ -19,7 +19,6 @@ import {
   assignValues,
   cellsOf,
   columns,
-  groupBy,
   IS_FINISHED,
   type Sql,
 } from "../../../participants/database/jobs/sql.js";
@@ -57,7 +56,8 @@ export function* insertingNow({ sql, adapter }: JobHome, jobs: readonly NewJob[]
       const { statement, take } = insert.reporting(batch);
       take(yield [statement]);
     } else if (batch.some(({ isTried }) => isTried)) {
-      for (const [queue, some] of groupBy(batch, (job) => job.queue)) yield* upsertingMarked(sql, queue, some, zero);
+      for (const [queue, some] of Map.groupBy(batch, (job) => job.queue))
+        yield* upsertingMarked(sql, queue, some, zero);
     } else for (const step of upsertSteps(sql, batch, zero)) yield step;
   }
 }
@@ -87,7 +87,7 @@ function* upsertSteps(sql: Sql, batch: readonly NewJob[], zero: Term): Generator
   }
   // Once the expired ids are free, a single insert keeps the order of the jobs.
   const named = batch.filter(({ isNamed }) => isNamed);
-  yield [...groupBy(named, ({ queue }) => queue)].map(
+  yield [...Map.groupBy(named, ({ queue }) => queue)].map(
     ([queue, some]) => q`update ${sql.jobs} ${sql.using("id")} set reserved = ${RETIRED}
       where id ${sql.among(some.map(({ id }) => id))} and queue = ${sql.value(queue)} and reserved = ${OWNER} and ${isFree(sql)}`,
   );

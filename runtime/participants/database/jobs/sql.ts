@@ -99,7 +99,7 @@ export function updateId(sql: Sql, queue: string, id: string, assignments: Assig
 
 /** Writes other values into each row. Rows that change the same columns share a statement. */
 export function updateEach(sql: Sql, changes: readonly RowChange[]): Fragment[] {
-  return [...groupBy(changes, (row) => Object.keys(row).join())].map(([names, rows]) => {
+  return [...Map.groupBy(changes, (row) => Object.keys(row).join())].map(([names, rows]) => {
     const changed = names.split(",").filter((name) => name !== "number") as JobColumn[];
     if (sql.updateRows && rows.length > 1) return sql.updateRows(sql.jobs, changed, rows);
     return update(
@@ -111,7 +111,7 @@ export function updateEach(sql: Sql, changes: readonly RowChange[]): Fragment[] 
 }
 
 function casesOf(sql: Sql, rows: readonly RowChange[], column: JobColumn): Fragment {
-  const cases = [...groupBy(rows, (row) => row[column])];
+  const cases = [...Map.groupBy(rows, (row) => row[column])];
   if (cases.length === 1) return sql.value(cases[0]?.[0]);
   const branches = cases.map(([value, some]) => q`when number ${sql.among(numbersOf(some))} then ${sql.value(value)}`);
   return q`case ${listOf(branches, " ")} else ${trusted(column)} end`;
@@ -119,15 +119,6 @@ function casesOf(sql: Sql, rows: readonly RowChange[], column: JobColumn): Fragm
 
 function numbersOf(rows: readonly RowChange[]): number[] {
   return rows.map(({ number }) => number);
-}
-
-export function groupBy<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
-  const groups = new Map<Key, Item[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    if (!groups.get(key)?.push(item)) groups.set(key, [item]);
-  }
-  return groups;
 }
 
 /** The values for a pair of columns such as `data` and `data_bytes`. */

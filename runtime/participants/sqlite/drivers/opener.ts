@@ -25,8 +25,6 @@ export type SqliteStatement = {
 type Opens = new (file: string) => SqliteDatabase;
 
 const NODE_SQLITE = "node:sqlite";
-const DRIVERS = ["better-sqlite3", NODE_SQLITE];
-const NONE = "sqlite() needs a driver. Use Node 22.13 or later, or run `npm install better-sqlite3@12`";
 const WANTED = "sqlite() takes a file path, or a function that opens a new connection to the file";
 const SHARED =
   "Ayes needs its own connection, because every statement on a shared connection would become part of its transaction";
@@ -119,18 +117,11 @@ function isSameLibrary(...drivers: [Opens, Opens]): boolean {
   return one !== undefined && one === other;
 }
 
-async function installedDriver(): Promise<Opens> {
-  for (const name of DRIVERS) {
-    const found = await import(name).catch((error: { code?: unknown }) => {
-      if (/^(?:ERR_)?(?:MODULE_NOT_FOUND|UNKNOWN_BUILTIN_MODULE)$/.test(String(error.code))) return undefined;
-      throw error;
-    });
-    if (found) return found.DatabaseSync ?? found.default ?? found;
-  }
-  // The command `ayes` may be installed apart from the project in which it is typed.
-  try {
-    return createRequire(resolve("package.json"))("better-sqlite3");
-  } catch (error) {
-    throw Object(error).code === "MODULE_NOT_FOUND" ? new AyesError("invalid", NONE) : error;
-  }
+/** The name is a parameter, so that bundlers do not look for that optional package. */
+async function installedDriver(name = "better-sqlite3"): Promise<Opens> {
+  const found = await import(name).catch((error: { code?: unknown }) => {
+    if (/^(?:ERR_)?MODULE_NOT_FOUND$/.test(String(error.code))) return import("node:sqlite");
+    throw error;
+  });
+  return found.DatabaseSync ?? found.default ?? found;
 }

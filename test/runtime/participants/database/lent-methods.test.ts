@@ -10,7 +10,6 @@ import { mysql, pglite, postgres, sqlite } from "../../../../runtime/client.js";
 import { ROOT } from "../../../documents/pages.js";
 import { join } from "../../../fixture.js";
 import { NO_LIBRARIES } from "../../../oldest/libraries.js";
-import { RUNS_LIBRARIES } from "../../../requirements.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { NO_PGLITE, newPglite } from "../../../servers/pglite-folder.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
@@ -84,10 +83,9 @@ async function joined(t: Test, db: Untyped): Promise<<T>(work: (handle: Untyped)
 }
 
 const SQLITE: Record<string, () => Promise<Untyped>> = {
-  "node:sqlite": async () => (await import(String("node:sqlite"))).DatabaseSync,
+  "node:sqlite": async () => (await import("node:sqlite")).DatabaseSync,
   libsql: async () => (await import("libsql")).default,
-  // On an older Node, opening a database would crash the process.
-  "better-sqlite3": async () => RUNS_LIBRARIES && latest("better-sqlite3"),
+  "better-sqlite3": async () => latest("better-sqlite3"),
   "the oldest better-sqlite3": async () => oldest("better-sqlite3"),
 };
 

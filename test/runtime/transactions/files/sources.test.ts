@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { createReadStream, readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -12,7 +12,8 @@ import { createGzip, gunzipSync } from "node:zlib";
 import busboy from "busboy";
 import { Minipass } from "minipass";
 import streamx from "streamx";
-import { create, list, type ReadEntry } from "tar";
+import { entries } from "tar";
+import { create, list, type ReadEntry } from "tar-7";
 import { until } from "../../../../cli/terminal/polling.js";
 import { UPLOAD_IDLE_MS } from "../../../../runtime/api/limits.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
@@ -138,6 +139,10 @@ t.test("the entries of a tar archive are stored whole, or refused", async (t) =>
   }
   t.match(await unpack({ file: cut }), [String, /has 300000 bytes, but delivered only/]);
   await t.rejects(app.files.stat("entry"), { code: "not-found" });
+
+  // Since version 8, an entry has a web stream.
+  for await (const entry of entries(createReadStream(file))) await app.files.write("body", entry.body);
+  t.ok((await stored("body")).equals(LARGE));
 });
 
 t.test("a stream that loses its content without an error is refused", async (t) => {

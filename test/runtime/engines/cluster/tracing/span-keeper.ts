@@ -1,7 +1,9 @@
 /** Registers OpenTelemetry's SDK, and keeps its spans as plain records. */
 
-import { type Attributes, type HrTime, SpanStatusCode } from "@opentelemetry/api";
-import { NodeTracerProvider, type ReadableSpan } from "@opentelemetry/sdk-trace-node";
+import { type Attributes, context, type HrTime, propagation, SpanStatusCode, trace } from "@opentelemetry/api";
+import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
+import { W3CTraceContextPropagator } from "@opentelemetry/core";
+import { type ReadableSpan, TracerProvider } from "@opentelemetry/sdk-trace";
 
 export type KeptSpan = {
   name: string;
@@ -35,7 +37,9 @@ export function keepSpans(onEvent?: (event: "start" | "end") => void): KeptSpan[
     forceFlush: async () => undefined,
     shutdown: async () => undefined,
   };
-  new NodeTracerProvider({ spanProcessors: [processor] }).register();
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [processor] }));
+  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
+  propagation.setGlobalPropagator(new W3CTraceContextPropagator());
   return kept;
 }
 
