@@ -160,7 +160,7 @@ export class Turn implements Env {
 
   writtenSince(position: Position, range: KeyRange): Key[] | undefined {
     const keys = new Set(this.#written.keys());
-    for (let since = position; ; ) {
+    for (let since = position; ;) {
       const found = this.#world.changes({ since, upTo: Number.MAX_SAFE_INTEGER, ...CHANGES });
       if ("begin" in found) return undefined;
       for (const { writes } of found.changes) for (const { key } of writes) keys.add(key);

@@ -256,7 +256,7 @@ const FORBIDDEN = /\b(EACCES|EPERM)\b|Permission denied|Operation not permitted/
 
 function readSealed<T>(path: string): T | undefined {
   // A read can overlap the owner's write of the mark. So the file is damaged only if two reads agree.
-  for (let last: string | undefined; ; ) {
+  for (let last: string | undefined; ;) {
     const sealed = readText(path);
     if (sealed === undefined) return undefined;
     const text = unsealText(sealed);

@@ -33,7 +33,7 @@ export class LiveData implements Data {
 
   scan(range: KeyRange, limit: number, reverse = false): Entry[] {
     const entries: Entry[] = [];
-    for (let [rest, wanted] = [range, limit]; entries.length < limit; ) {
+    for (let [rest, wanted] = [range, limit]; entries.length < limit;) {
       const chunk = this.#data.scan(rest, wanted, reverse);
       for (const entry of chunk)
         if (entries.length < limit && this.#shows(entry.key, entry.stored)) entries.push(entry);

@@ -62,7 +62,7 @@ function shownOf(entries: Entry[], { counted, bare }: RangeQuery): Entry[] {
 /** Reads a whole range in chunks that grow while they are light, since each read has a price of its own. */
 export function* entriesIn(range: KeyRange, env: Pick<Env, "scan">): Iterable<Entry> {
   let wanted = CHUNK;
-  for (let rest: KeyRange | undefined = range; rest; ) {
+  for (let rest: KeyRange | undefined = range; rest;) {
     const chunk: Entry[] = env.scan(rest, wanted);
     yield* chunk;
     rest = chunk.length < wanted ? undefined : beyond(chunk, range, false);

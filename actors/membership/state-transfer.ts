@@ -152,7 +152,7 @@ export class Sponsor {
     } while (start !== undefined);
     for (let round = 0; round < ROUNDS && this.#lacksMuch(moment); round += 1) moment = yield* this.#renew(moment);
     this.#phase = "closing";
-    for (this.#waits = true; !moment.local.isQuiet(); ) moment = yield undefined;
+    for (this.#waits = true; !moment.local.isQuiet();) moment = yield undefined;
     this.#waits = false;
     return yield* this.#renew(moment);
   }

@@ -86,7 +86,7 @@ export function findInHistory(
   after: Position,
   env: Pick<Env, "changes">,
 ): { position: Position; begin: Position } {
-  for (let [begin, since] = [after, after]; ; ) {
+  for (let [begin, since] = [after, after]; ;) {
     const found = env.changes({ since, ...PAGE });
     if ("begin" in found) [begin, since] = [found.begin, found.begin];
     else {

@@ -170,7 +170,7 @@ export function see(read: Pick<Read, "keys" | "ranges" | "held">, env: Pick<Env,
 /** The pages that an answer has room for. */
 function pagesOf({ ranges = [] }: Pick<Read, "ranges">, env: Pick<Env, "scan">): Page[] {
   const pages: Page[] = [];
-  for (let size = 0; pages.length < ranges.length && size <= ANSWER_MOST; ) {
+  for (let size = 0; pages.length < ranges.length && size <= ANSWER_MOST;) {
     const query = ranges[pages.length] as RangeQuery;
     const page = joinedPage(query, (part) => (env instanceof LiveData ? env.page(part) : pageOf(part, env)));
     pages.push(page);

@@ -151,7 +151,7 @@ function forgottenCommit(
   const undecided = openIn(witness);
   const counts = ({ txn }: Commit): boolean =>
     !open.has(txn) && !undecided.has(txn) && witness.evidenceOf(txn).says === "forgotten";
-  for (let since = clock; since < witness.positions.clock; ) {
+  for (let since = clock; since < witness.positions.clock;) {
     const found = history.changes({ since, upTo: witness.positions.clock, ...PAGE });
     const commit = "changes" in found ? found.changes.find(counts) : undefined;
     if (commit) return commit;

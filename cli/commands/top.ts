@@ -47,7 +47,7 @@ async function top(url: string | undefined, flags: TopFlags): Promise<number> {
   const screen = new Screen(flags);
   const stop = new Stopper();
   try {
-    for (let shows = 0; !stop.asked && shows < (flags.count ?? Number.POSITIVE_INFINITY); ) {
+    for (let shows = 0; !stop.asked && shows < (flags.count ?? Number.POSITIVE_INFINITY);) {
       const reply = await session.run({ kind: "status" });
       if (reply.kind === "status") shows += Number(screen.show(reply.status));
       else if (reply.kind === "failed") {

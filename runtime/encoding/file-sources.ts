@@ -23,7 +23,7 @@ export async function send(traffic: FileTraffic, given: FileSource, options: Sta
   if ((options.size ?? 0) > LIMITS.inlineBytes) return stage(traffic, source, options);
   const rest = source[Symbol.asyncIterator]();
   const first: Uint8Array[] = [];
-  for (let size = 0; size <= LIMITS.inlineBytes; ) {
+  for (let size = 0; size <= LIMITS.inlineBytes;) {
     const { done, value } = await rest.next();
     if (done) return whole(Buffer.concat(first), options);
     first.push(value);

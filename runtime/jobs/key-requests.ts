@@ -53,7 +53,7 @@ export async function readEncoded(reader: KeyReader, keys: readonly string[]): P
 /** Iterates over a range. Unlike `scanAll`, it can leave out the values. */
 export async function* entriesOf<T>(keys: Pick<KeyAccess, "snapshot">, scan: SnapshotScan): AsyncGenerator<Entry<T>> {
   const { limit = LIMITS.readKeys, values = true } = scan;
-  for (let next: SnapshotScan | undefined = scan; next; ) {
+  for (let next: SnapshotScan | undefined = scan; next;) {
     const query: SnapshotScan = { ...next, limit, values };
     const [page] = (await keys.snapshot({ scans: [query] })).pages;
     yield* (page?.entries ?? []) as Entry<T>[];
@@ -84,7 +84,7 @@ export async function inBatches<T>(
   size: number,
   work: (batch: readonly T[]) => Promise<unknown>,
 ): Promise<void> {
-  for (let [start, count] = [0, size]; start < items.length; ) {
+  for (let [start, count] = [0, size]; start < items.length;) {
     const batch = items.slice(start, start + count);
     try {
       await work(batch);

@@ -61,7 +61,7 @@ export function requirePlain(bytes: Buffer): void {
   /** How many elements are still to come at each level. */
   const open = [1];
   let position = 0;
-  for (let level = 0; level >= 0; ) {
+  for (let level = 0; level >= 0;) {
     const left = open[level] as number;
     if (left === 0) {
       level -= 1;

@@ -54,7 +54,7 @@ function copyList(given: readonly unknown[], depth: number, copies: Map<object, 
 /** Whether the enumerable fields are all that an object has: no symbols, no class with methods or getters, and no proxy traps. */
 function isRecord(given: object): boolean {
   if (isProxy(given)) return false;
-  for (let level = Object.getPrototypeOf(given); level && Object.getPrototypeOf(level); ) {
+  for (let level = Object.getPrototypeOf(given); level && Object.getPrototypeOf(level);) {
     if (Reflect.ownKeys(level).some((name) => name !== "constructor")) return false;
     level = Object.getPrototypeOf(level);
   }

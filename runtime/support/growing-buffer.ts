@@ -22,7 +22,7 @@ export class GrowingBuffer {
 
   /** Adds a piece, which must not be written to any more. */
   add(piece: Buffer): void {
-    for (let rest = piece; rest.length > 0; ) {
+    for (let rest = piece; rest.length > 0;) {
       if (this.#room === 0 && rest.length >= KEPT_BYTES) return this.#keep(rest);
       if (this.#room === 0) this.#extend(rest.length);
       const block = this.#blocks.at(-1) as Buffer;

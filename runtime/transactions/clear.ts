@@ -39,7 +39,7 @@ export async function clearIn(
   const range = checkClear(query);
   let deleted = 0;
   const most = range.limit ?? Number.POSITIVE_INFINITY;
-  for (let rest: ScanQuery | undefined = range; rest && deleted < most; ) {
+  for (let rest: ScanQuery | undefined = range; rest && deleted < most;) {
     const page = await clearPage(t, { ...rest, limit: Math.min(LIMITS.pageEntries, most - deleted) }, isMeant);
     deleted += page.deleted;
     rest = page.next;
@@ -66,7 +66,7 @@ export async function clear(
   if (why) return { outcome: "aborted", why, attempts: 0 };
   let [deleted, attempts] = [0, 0];
   const most = range.limit ?? Number.POSITIVE_INFINITY;
-  for (let rest: ScanQuery = { ...range, limit: LIMITS.lightOperations }; ; ) {
+  for (let rest: ScanQuery = { ...range, limit: LIMITS.lightOperations }; ;) {
     const part = { ...rest, limit: Math.min(rest.limit ?? 1, most - deleted) };
     const ended = await clearPart(part, (page) => run((t) => clearPage(t, page, isMeant), options)).catch(
       (error: unknown) => {

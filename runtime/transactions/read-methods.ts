@@ -73,7 +73,7 @@ export abstract class ReadMethods {
   async listKeys(prefix: Key | undefined, limit: number): Promise<Key[]> {
     const held: Check[] = [];
     const keys: Key[] = [];
-    for (let query: ScanQuery | undefined = { prefix, limit }; query; ) {
+    for (let query: ScanQuery | undefined = { prefix, limit }; query;) {
       const { pages } = await this.snapshot({ scans: [{ ...query, values: false }], held });
       const { entries, range, version, next } = pages[0] as ScanPage;
       keys.push(...entries.map(({ key }) => key));

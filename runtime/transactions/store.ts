@@ -161,7 +161,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   /** A count has no version that a commit could check, so a transaction function counts the keys of pages. */
   async #countPages(prefix: Key | undefined, options?: ReadOptions): Promise<number> {
     let count = 0;
-    for (let query: ScanQuery | undefined = { prefix, limit: LIMITS.pageEntries }; query; ) {
+    for (let query: ScanQuery | undefined = { prefix, limit: LIMITS.pageEntries }; query;) {
       const { keys, next }: KeyPage = await this.keys(query, options);
       count += keys.length;
       query = next;

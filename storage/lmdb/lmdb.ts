@@ -363,7 +363,7 @@ export class LmdbStorage implements Storage {
   /** Frees space on a disk that fills up: puts waiting rows in their place, and drops changes for followers. */
   #makeRoom(): void {
     this.#tables.root.readerCheck();
-    for (let hasWritten = false; ; ) {
+    for (let hasWritten = false; ;) {
       const { free } = this.#space;
       const turnover = this.#changes.turnover(this.#progress.placed, undefined, Math.max(LEAST_KEPT_BYTES, free / 2));
       const { longest, single, waiting } = this.#space.measure(this.#promised.bytes);

@@ -105,7 +105,7 @@ export class Space {
   /** Writes the reserve and the backlog, because others could take the blocks of a sparse file. False if the disk is full. */
   hold(backlog: number): boolean {
     try {
-      for (const end = this.#taken + this.#reserve + backlog; this.#end < end; )
+      for (const end = this.#taken + this.#reserve + backlog; this.#end < end;)
         this.#end += writeSync(this.#file, ZEROS, 0, Math.min(end - this.#end, ZEROS.length));
       return true;
     } catch {

@@ -409,7 +409,7 @@ function countIn(page: Buffer): number {
 /** The index of the first cell whose probe gives at least `least`. Every read runs this, so it creates no cells. */
 function firstFrom(page: Buffer, probe: Probe, first = 0, least = 0): number {
   let low = first;
-  for (let high = countIn(page); low < high; ) {
+  for (let high = countIn(page); low < high;) {
     const middle = (low + high) >> 1;
     const key = HEAD_BYTES + shortAt(page, HEAD_BYTES + 2 * middle) + NODE_BYTES;
     if (probe(page, key, key + shortAt(page, key - 2)) < least) low = middle + 1;

@@ -128,7 +128,7 @@ function copy({ folder, identity, aside = (read) => read() }: LmdbOptions, targe
     const tables = tablesAt(file, soundMeta(file.descriptor));
     for (const name of TABLES) {
       const batches = pages(tables[name].cellsFrom(Buffer.alloc(0)))[Symbol.iterator]();
-      for (let rows: Row[] | undefined = []; rows; ) {
+      for (let rows: Row[] | undefined = []; rows;) {
         if (name === "data") draft.putData(rows.map(({ cell, value }) => ({ key: keyOf(cell), value })));
         else
           draft.put(

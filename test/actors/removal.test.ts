@@ -28,7 +28,7 @@ function removal(differences: Partial<Steps>): { refusal?: string; isSaved: bool
   const answer = ({ name, args }: Step): unknown => Reflect.apply(steps[name] ?? (() => undefined), steps, args);
   const procedure = remove("n2", LAYOUT);
   try {
-    for (let next = procedure.next(); !next.done; ) next = procedure.next(answer(next.value));
+    for (let next = procedure.next(); !next.done;) next = procedure.next(answer(next.value));
     return { isSaved };
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;

@@ -88,7 +88,7 @@ async function pauseOf(server: EtcdServer, fault: string, role: string, first: n
   });
   let longest = 0;
   // The last write begins after the fault.
-  for (let start = 0; start < failedAt + 500; ) {
+  for (let start = 0; start < failedAt + 500;) {
     start = performance.now();
     await write();
     longest = Math.max(longest, performance.now() - start);

@@ -79,7 +79,7 @@ function pages(t: Test, open: OpenRetaining): void {
   model.sort();
   for (const limit of [1, 2, 7, 1000]) {
     const seen: Change[] = [];
-    for (let position = 0; position < 150; ) {
+    for (let position = 0; position < 150;) {
       const found = storage.changes({ since: position, upTo: 150, limit, bytes: ALL.bytes });
       assert(!("begin" in found), "all of them are kept");
       t.ok(found.upTo > position, "each page leads on");

@@ -46,7 +46,7 @@ async function check(t: Test, data: string, told: ReadonlyMap<number, number>, m
 for (const [change, { members, steps }] of sample(Object.entries(CHANGES), { stride: 3 })) {
   t.test(`${change}, its nodes in threads and in processes by turns`, async (t) => {
     let step = 1 - STRIDE;
-    for (let ended = false; !ended; ) {
+    for (let ended = false; !ended;) {
       step += STRIDE;
       const data = join(temporaryFolder(t), "data");
       cpSync(template, data, { recursive: true });

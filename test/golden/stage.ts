@@ -282,7 +282,7 @@ export class Stage {
 
   /** Lets every node take the turns that it has asked for. */
   settle(): void {
-    for (let busy = true; busy; ) {
+    for (let busy = true; busy;) {
       busy = false;
       for (const { clock } of [...this.#actors.values()]) busy = clock.work() || busy;
     }

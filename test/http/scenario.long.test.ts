@@ -83,7 +83,7 @@ const STEPS: Record<string, (t: Test, ask: Ask, name: string) => Promise<void>> 
     const keys = [2, 10, "a b+c", "é", "z&y=x"].map((part) => [name, part]);
     await cluster.transact([...keys, [`${name}!`, 1]].map((key) => ({ op: "put", key, value: 1 })));
     const found = [];
-    for (let query = { prefix: JSON.stringify([name]), limit: 2 }; query && found.length < 10; ) {
+    for (let query = { prefix: JSON.stringify([name]), limit: 2 }; query && found.length < 10;) {
       const { body } = await ask("GET", "/v1/scan", { query: { ...query, ...GENEROUS } });
       found.push(...body.entries.map(({ key }: { key: unknown }) => key));
       query = body.next;

@@ -80,7 +80,7 @@ t.test("files that come and go while a participant verifies itself are no damage
   const changes = ["x", "y", "z"].map(changing);
   const found = [];
   const inTime = timeLimit("files have committed during three checks");
-  for (let overlaps = 0; overlaps < 3 && inTime(); ) {
+  for (let overlaps = 0; overlaps < 3 && inTime();) {
     const before = commits;
     found.push(...(await link.verify()).nodes);
     if (commits > before) overlaps += 1;

@@ -21,7 +21,7 @@ const cluster = await connect(url);
 const tapes = new Tapes({ ...history, origin: BigInt(history.origin) });
 
 async function commits(): Promise<boolean> {
-  for (const end = performance.now() + PATIENCE_MS; performance.now() < end; ) {
+  for (const end = performance.now() + PATIENCE_MS; performance.now() < end;) {
     const { committed } = await drive(cluster, { ...load, forMs: 100 }, newBoard(), () => tapes.newTape());
     if (committed > 0) return true;
   }

@@ -116,7 +116,9 @@ requirement("A supervisor restarts", async (t, next) => {
 requirement("The cluster runs in one process", async (t, next) => {
   const shell = new Shell(t, temporaryFolder(t));
   for (const [index, host] of ["thread", "process"].entries()) {
-    const [put, status] = answersIn(String((await shell.run([...wordsOf(next()), "--json", "--data", "ayes-data"], "add n 1\nstatus\n")).out));
+    const [put, status] = answersIn(
+      String((await shell.run([...wordsOf(next()), "--json", "--data", "ayes-data"], "add n 1\nstatus\n")).out),
+    );
     t.match(put, COMMITTED, `run ${index + 1}`);
     t.match(status?.nodes, Array(4).fill({ host }));
   }

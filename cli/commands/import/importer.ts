@@ -192,7 +192,7 @@ export class Importer {
       throw new Problem(`line ${this.#number}: expected more content of the file that starts on line ${begun}`);
     };
     async function* pieces() {
-      for (let left = size; left > 0; ) {
+      for (let left = size; left > 0;) {
         const bytes = await take();
         left -= bytes.length;
         yield bytes;

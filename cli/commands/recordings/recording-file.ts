@@ -43,7 +43,7 @@ export class RecordingFile {
     if (this.#pending.length === 0) return;
     const bytes = Buffer.from(this.#pending.join(""));
     this.#pending = [];
-    for (let written = 0; written < bytes.length; ) written += writeSync(this.#file, bytes, written);
+    for (let written = 0; written < bytes.length;) written += writeSync(this.#file, bytes, written);
     this.bytes += bytes.length;
   }
 }

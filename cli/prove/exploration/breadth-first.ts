@@ -124,7 +124,7 @@ class Search<State, Label> {
   /** Only keys and parents are kept, so the steps are found again, going forward. */
   #way(number: number): Way<State, Label> {
     const numbers = [number];
-    for (let at = number; this.#parents.at(at) !== at; ) {
+    for (let at = number; this.#parents.at(at) !== at;) {
       at = this.#parents.at(at);
       numbers.unshift(at);
     }

@@ -19,7 +19,7 @@ export function minimize(plan: Plan): Plan {
     return runs <= RUNS_MOST && simulate(smaller).violations[0]?.promise === promise;
   };
   let smallest = plan;
-  for (let size = Number.POSITIVE_INFINITY; sizeOf(smallest) < size; ) {
+  for (let size = Number.POSITIVE_INFINITY; sizeOf(smallest) < size;) {
     size = sizeOf(smallest);
     smallest = fewerFaults(smallest, breaks);
     smallest = fewerRequests(smallest, breaks);
@@ -68,7 +68,7 @@ function calmer(plan: Plan, breaks: (plan: Plan) => boolean): Plan {
 function fewest<T>(items: readonly T[], does: (items: T[]) => boolean): T[] {
   let left = [...items];
   for (let part = Math.ceil(left.length / 2); part >= 1; part = part > 1 ? Math.ceil(part / 2) : 0) {
-    for (let start = 0; start < left.length; ) {
+    for (let start = 0; start < left.length;) {
       const without = [...left.slice(0, start), ...left.slice(start + part)];
       if (does(without)) left = without;
       else start += part;

@@ -211,7 +211,7 @@ function parseRead(input: Arguments): FileStatement | ReadStatement {
 async function allFiles(range: ListFilesQuery, session: Session): Promise<FileStat[]> {
   const list = async (files: Pick<Files, "list">): Promise<FileStat[]> => {
     const found: FileStat[] = [];
-    for (let query: ListFilesQuery | undefined = { ...range, limit: LIMITS.pageEntries }; query; ) {
+    for (let query: ListFilesQuery | undefined = { ...range, limit: LIMITS.pageEntries }; query;) {
       const page: FilePage = await files.list(query);
       found.push(...page.files);
       query = page.next;

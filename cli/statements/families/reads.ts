@@ -144,7 +144,7 @@ export const READS = {
       const pages: KeyPage[] = [];
       let next: ScanQuery | undefined = rest ?? { prefix };
       // Large keys, or the end of one of a token's prefixes, end a page early.
-      for (let left = limit; next && left > 0; ) {
+      for (let left = limit; next && left > 0;) {
         const page: KeyPage = await reader.keys({ ...next, limit: left }, options);
         pages.push(page);
         left -= page.keys.length;

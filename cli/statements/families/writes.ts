@@ -168,7 +168,7 @@ export async function deletePrefix(
     return { kind: "note", text: "nothing was deleted", facts: { deleted: 0 } };
   }
   let deleted = 0;
-  for (let query: ScanQuery | undefined = { prefix, limit: LIMITS.lightOperations }; query; ) {
+  for (let query: ScanQuery | undefined = { prefix, limit: LIMITS.lightOperations }; query;) {
     const { result, next } = await deletePage(cluster, query);
     if (result.outcome !== "committed") {
       const { code, detail, ...about } = result.why;

@@ -77,7 +77,7 @@ export class EtcdJudge implements Judge {
 
   async #all(place: string): Promise<EtcdEntry[]> {
     const all: EtcdEntry[] = [];
-    for (let get: string | undefined = place; get !== undefined; ) {
+    for (let get: string | undefined = place; get !== undefined;) {
       const { found }: Answer = await this.#etcd.transact({ do: [{ get, end: after(place), limit: PAGE }] });
       const [{ entries, more } = { entries: [], more: false }] = found;
       all.push(...entries);

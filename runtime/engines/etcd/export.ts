@@ -34,7 +34,7 @@ export async function* entriesOf(etcd: EtcdClient): AsyncGenerator<CopiedEntry> 
   const valueAt = async (key: string): Promise<Value | undefined> =>
     (await read({ get: entryOf(key) })).entries.map(({ value }) => storedIn(value).value)[0];
   for (const place of [entryOf(FILE_ROWS), DATA]) {
-    for (let get: string | undefined = place, limit = 1; get !== undefined; ) {
+    for (let get: string | undefined = place, limit = 1; get !== undefined;) {
       const { entries, more }: Found = await read({ get, end: after(place), limit });
       limit = nextLimit(entries);
       for (const entry of entries)

@@ -67,7 +67,7 @@ export class Collector {
   }
 
   async *#due(prefix: string): AsyncGenerator<Entry[]> {
-    for (let range: KeyRange = prefixRange(prefix); !this.#isClosed; ) {
+    for (let range: KeyRange = prefixRange(prefix); !this.#isClosed;) {
       const [page] = (await this.#backend.reader()([], [{ range, limit: PAGE, reverse: false }])).pages;
       const due = page?.entries.filter(({ stored }) => Number(stored.value) <= Date.now()) ?? [];
       while (due.length > 0 && !this.#isClosed) yield due.splice(0, BATCH);

@@ -39,7 +39,7 @@ export class Spool {
       return async () => copy;
     }
     const file = await this.#file.get().catch(refuse);
-    for (let done = 0; done < length; )
+    for (let done = 0; done < length;)
       done += (await file.write(chunk, done, length - done, position + done).catch(refuse)).bytesWritten;
     return async () => {
       const { buffer, bytesRead } = await file.read(Buffer.allocUnsafeSlow(length), 0, length, position).catch(refuse);

@@ -57,7 +57,7 @@ export class Upload<Own extends Staging> {
   async write(bytes: Uint8Array): Promise<void> {
     const { limit, size = limit.bytes } = this.#options;
     if (this.#size + bytes.length > size) throw this.#tooMuch();
-    for (let taken = 0; taken < bytes.length; ) {
+    for (let taken = 0; taken < bytes.length;) {
       this.#chunk ??= await this.#buffer();
       const part = bytes.subarray(taken, taken + CHUNK_BYTES - this.#filled);
       this.#chunk.set(part, this.#filled);

@@ -70,7 +70,7 @@ export class KeyChanges {
     let moment = from;
     let settled = 0;
     // Counts the waits at the same gap.
-    for (let stalls = 0; ; ) {
+    for (let stalls = 0; ;) {
       await this.#rest();
       const { count } = this.news;
       const found = await this.#sharedAfter(moment, limit);

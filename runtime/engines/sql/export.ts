@@ -24,7 +24,7 @@ export async function* entriesIn(tables: KeyTables, branch: KeyBranch): AsyncGen
     return row && valueIn(row[1], row[2]);
   };
   // The keys of uploads sort before the rows of files.
-  for (let last: Key = FILE_ROWS, isWhole = false; !isWhole; ) {
+  for (let last: Key = FILE_ROWS, isWhole = false; !isWhole;) {
     const after = `and encoded > ${dialect.bytes(Buffer.from(last))}`;
     const rows = await branch.ask([
       `select ${columns} from ${table} where ${lives} ${after} order by encoded limit ${PAGE}`,

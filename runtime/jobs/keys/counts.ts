@@ -44,7 +44,7 @@ export async function queuesWith(keys: KeyAccess, id: string): Promise<string[]>
 export async function queuesUnder(keys: Counting, kind: string): Promise<string[]> {
   const names: string[] = [];
   const all = rangeOf(hiddenKey([kind]));
-  for (let { start } = all; ; ) {
+  for (let { start } = all; ;) {
     const { pages }: Snapshot = await keys.snapshot({ scans: [{ ...all, start, limit: FIRST_PAGE, values: false }] });
     const found = (pages[0]?.entries ?? []).map(({ key }) => String(hiddenParts(String(key))[1]));
     const last = found.at(-1);
@@ -148,7 +148,7 @@ async function countFrom(keys: Counting, prefix: string, start: string): Promise
     { ...all, end: start },
     { ...all, start },
   ];
-  for (let [before, after] = [0, 0]; ; ) {
+  for (let [before, after] = [0, 0]; ;) {
     const asked = scans.map((scan) => ({ ...scan, limit: LIMITS.pageEntries, values: false }));
     const [earlier, later] = (await keys.snapshot({ scans: asked })).pages;
     before += earlier?.entries.length ?? 0;

@@ -60,7 +60,7 @@ async function nextInGroup(
   const adjacent = placedIn(await t.get(lineKey(queue, group, place + 1)));
   if (adjacent || (await t.get(groupKey(queue, group))).value === place) return adjacent;
   // Cancelled jobs leave gaps. A page is empty if this transaction has deleted its job.
-  for (let query: ScanQuery | undefined = { ...lineBehind(queue, group, place), limit: 1 }; query; ) {
+  for (let query: ScanQuery | undefined = { ...lineBehind(queue, group, place), limit: 1 }; query;) {
     const page: ScanPage = await t.scan(query);
     if (page.entries[0]) return placedIn(page.entries[0]);
     query = page.next;

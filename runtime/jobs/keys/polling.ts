@@ -51,7 +51,7 @@ export class Poller {
 
   /** `isNotified` is set if `notify` is being called. */
   async poll(wanted: number, allowsSuspects: boolean, isNotified: boolean): Promise<Poll> {
-    for (let limit = wanted, rankings = 0; ; ) {
+    for (let limit = wanted, rankings = 0; ;) {
       const start = this.#start(isNotified);
       const { unranked, ...poll } = await this.#scan(limit, start);
       const due = poll.due.filter(({ row }) => allowsSuspects || !row.isSuspect);

@@ -113,7 +113,7 @@ async function samplesOf(keys: Counting, queue: string, size: number): Promise<D
 /** The records are nearly in the order in which their jobs finished, so only a few of them are read to find where the period begins. */
 async function countRecent(keys: Counting, queue: string, periodMs: number): Promise<number> {
   let count = 0;
-  for (let scan: SnapshotScan | undefined = { prefix: allOf("done", queue), reverse: true }; scan; ) {
+  for (let scan: SnapshotScan | undefined = { prefix: allOf("done", queue), reverse: true }; scan;) {
     const { pages }: Snapshot = await keys.snapshot({ scans: [{ ...scan, limit: LIMITS.pageEntries, values: false }] });
     const names = (pages[0]?.entries ?? []).map(({ key }) => key);
     let [recent, old] = [0, names.length];

@@ -110,7 +110,7 @@ function* cleaning(sql: Sql, queue: string): Script<number> {
 /** Deletes old heartbeats, and returns the queues whose clean-up is due. It reads one row of each queue. */
 function* sweeping(sql: Sql): Script<string[]> {
   const isHeld = q`exists (select 1 from ${sql.jobs} j where j.number = l.number and j.lease = l.lease)`;
-  for (let count = BATCH; count === BATCH; ) {
+  for (let count = BATCH; count === BATCH;) {
     const ended = yield [
       q`select ${columns("number", "lease")} from ${sql.leases} l where expires_at < ${sql.now} and not ${isHeld} limit ${BATCH} ${sql.skipLocked}`,
     ];
@@ -121,7 +121,7 @@ function* sweeping(sql: Sql): Script<string[]> {
   }
   const due: string[] = [];
   for (const stage of STAGES) {
-    for (let last: string | undefined = ""; last !== undefined; ) {
+    for (let last: string | undefined = ""; last !== undefined;) {
       const next: Fragment = q`from ${sql.jobs} ${sql.using("stage")} where stage = ${stage} and queue > ${sql.value(last)} order by queue, sort_rank, sort_at limit 1`;
       const [row] = yield [q`select ${columns("queue", q`sort_at - ${sql.now}`)} ${next}`];
       last = row && String(row[0]);

@@ -24,7 +24,7 @@ export async function* jobEntries(sql: Sql, ask: Ask): AsyncGenerator<JobEntry> 
   const groups = new Map<string, Group>();
   const [[now] = []] = await ask([q`select ${columns(sql.now)}`]);
   for (const condition of PASSES) {
-    for (let after: number | undefined = 0; after !== undefined; ) {
+    for (let after: number | undefined = 0; after !== undefined;) {
       const page: ScannedPage = await runScript(scanning(sql, after, condition), ask);
       const keys = await storedKeys(sql, ask, page.jobs);
       for (const { job, reserved } of page.jobs) yield* entriesOf(job, reserved, { keys, groups, now: Number(now) });

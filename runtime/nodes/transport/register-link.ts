@@ -188,7 +188,7 @@ export class RegisterLink implements Transport {
     this.#mark = found[0]?.entries[0]?.changed ?? 0;
     const prefix = entriesOf(cluster);
     const end = `${prefix.slice(0, -1)}0`;
-    for (let start: string | undefined = coordinates ? prefix : undefined; start !== undefined; ) {
+    for (let start: string | undefined = coordinates ? prefix : undefined; start !== undefined;) {
       const [page] = (await this.#etcd.transact({ do: [{ get: start, end, limit: LISTED_AT_ONCE }] })).found;
       const own = (page?.entries ?? []).flatMap(({ key, value }): Message[] => {
         const { coordinator, ...entry } = entryIn(value);

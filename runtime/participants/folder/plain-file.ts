@@ -93,7 +93,7 @@ async function digestOf(handle: FileHandle, file: string, take?: (bytes: Uint8Ar
   refuseUnless(about.isFile(), file);
   const hash = createHash("sha256");
   let size = 0;
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, Math.max(1, about.size - size)));
     const { bytesRead } = await handle.read(buffer, 0, buffer.length, size);
     hash.update(buffer.subarray(0, bytesRead));

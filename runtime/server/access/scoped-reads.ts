@@ -63,7 +63,7 @@ export async function scopedChanges(
   const [first = prefix, ...others] = scope.narrowOrRefuse(prefix);
   if (others.length === 0) return cluster.changes({ ...asked, prefix: shownKey(first) });
   const until = performance.now() + deadlineMs;
-  for (let since = asked?.since; ; ) {
+  for (let since = asked?.since; ;) {
     const leftMs = Math.max(1, Math.ceil(until - performance.now()));
     const page = await cluster.changes({ ...asked, since, deadlineMs: leftMs });
     const events = page.events.flatMap((event) => scopedEvent(event, scope));

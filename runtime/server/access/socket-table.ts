@@ -31,7 +31,7 @@ export class SocketTable<Row> {
     if (!existsSync(this.#path)) return;
     const [file, piece] = [await open(this.#path), Buffer.allocUnsafe(PIECE_BYTES)];
     try {
-      for (let text = ""; lookups.some(({ row }) => row === undefined); ) {
+      for (let text = ""; lookups.some(({ row }) => row === undefined);) {
         const { bytesRead } = await file.read(piece);
         if (bytesRead === 0) return;
         text += piece.toString("latin1", 0, bytesRead);

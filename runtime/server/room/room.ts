@@ -142,7 +142,7 @@ export class Room {
     const leave = this.#people.open(person);
     signal.addEventListener("abort", () => this.#waiters.wakeAll(), { once: true });
     try {
-      for (let seen = since; !signal.aborted && this.#people.has(person); ) {
+      for (let seen = since; !signal.aborted && this.#people.has(person);) {
         const revision = this.#revision;
         const lines = this.#lines.filter(({ number }) => number > seen).filter((line) => isFor(line, person));
         seen = this.#count;

@@ -103,7 +103,7 @@ export class ClusterFiles implements Files<"return"> {
   }
 
   async *listAll(query: ListFilesQuery = {}, options?: ReadOptions): AsyncIterable<FileStat> {
-    for (let rest: ListFilesQuery | undefined = { limit: PAGE, ...query }; rest; ) {
+    for (let rest: ListFilesQuery | undefined = { limit: PAGE, ...query }; rest;) {
       const page: FilePage = await this.list(rest, options);
       yield* page.files;
       rest = page.next;

@@ -139,7 +139,7 @@ class OpenReading implements FileReading {
       }
     };
     try {
-      for (let position = start; position < end; ) {
+      for (let position = start; position < end;) {
         askFor(1);
         const next = pieces.shift();
         // A reader that is slower than the pieces come gets no more of them: they take memory.

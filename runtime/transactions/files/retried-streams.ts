@@ -52,7 +52,7 @@ function mayBeRemainder(size: number, earlier: Source): boolean {
 }
 
 async function untilIdle(source: Source): Promise<void> {
-  for (let idlePolls = 0; idlePolls < IDLE_POLLS && (source.state === "reading" || source.state === "waiting"); ) {
+  for (let idlePolls = 0; idlePolls < IDLE_POLLS && (source.state === "reading" || source.state === "waiting");) {
     const { size } = source;
     await sleep(POLL_MS);
     idlePolls = source.state === "waiting" && source.size === size ? idlePolls + 1 : 0;

@@ -49,7 +49,7 @@ async function multiplyRate({ loop, forMs }: Scene): Promise<void> {
 /** Repeats a large read with pauses that are as long as the read, as a status page might. */
 function reading(read: (target: Target) => Promise<unknown>): Disturbance {
   const run: Disturbance["run"] = async ({ target, forMs }) => {
-    for (const until = performance.now() + forMs; performance.now() < until; ) {
+    for (const until = performance.now() + forMs; performance.now() < until;) {
       const beganAt = performance.now();
       await read(target);
       await sleep(Math.min(performance.now() - beganAt, 300));

@@ -59,7 +59,7 @@ async function startEtcd(): Promise<Running> {
       const client = server.client("ballast");
       const write = () => client.transact({ do: [{ put: "a", value: "x".repeat(1_000_000) }] });
       const isFull = ({ code }: { code: string }): boolean => code === "disk-full";
-      for (const inTime = timeLimit("etcd is full"); !(await write().then(() => false, isFull)); ) inTime();
+      for (const inTime = timeLimit("etcd is full"); !(await write().then(() => false, isFull));) inTime();
       client.close();
       return { advice: /Compact and defragment it.*etcdctl alarm disarm/, carryOut };
     },

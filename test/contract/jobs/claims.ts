@@ -34,7 +34,7 @@ export const CLAIM_RULES: Rules = {
     const seen: unknown[] = [];
     const inTime = timeLimit("no job is left");
     const work = async (store: FlatStore): Promise<void> => {
-      for (let isIdle = false; !isIdle && inTime(); ) {
+      for (let isIdle = false; !isIdle && inTime();) {
         const { jobs, isWithheld } = await s.request({}, store);
         seen.push(...dataOf(jobs));
         await s.complete(...jobs);

@@ -58,7 +58,7 @@ export class BackupLoad {
 
   /** Each link is written when the one before is acknowledged, under a key that was written some links ago. */
   async #chainOn(): Promise<void> {
-    for (let link = 1; this.#goesOn; ) {
+    for (let link = 1; this.#goesOn;) {
       const { outcome } = await this.#cluster.put(`chain/${link % LINKS}`, link);
       if (outcome !== "aborted") link += 1;
       if (outcome === "unknown") return;

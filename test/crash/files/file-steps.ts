@@ -22,7 +22,7 @@ export const STEPS: Record<string, Step> = {
 export async function seen(node: string, step: Step, afterMs: number): Promise<void> {
   await sleep(afterMs);
   const inTime = timeLimit("the node has taken the step");
-  for (let before = look(node); inTime(); ) {
+  for (let before = look(node); inTime();) {
     const now = look(node);
     if (step(before, now)) return;
     before = now;

@@ -92,7 +92,7 @@ async function struck(cluster: ReturningCluster, strike: Strike): Promise<RealCe
 
 /** Looks until the node is down; some time after the answer it will not die any more. */
 async function goesDown(cluster: ReturningCluster, node: string, answered: () => boolean): Promise<boolean> {
-  for (let looks = 0; looks < LOOKS_MOST; ) {
+  for (let looks = 0; looks < LOOKS_MOST;) {
     if (nodeOf(await cluster.status(), node).state === "held") return true;
     if (answered()) looks += 1;
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS));

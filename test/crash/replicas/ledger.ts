@@ -62,7 +62,7 @@ export async function violationsOf(cluster: ReturningCluster, told: readonly Tol
     if (role === "coordinator") continue;
     const how = { replica, ...GENEROUS };
     const keys = new Set<unknown>();
-    for (let query: ScanQuery | undefined = { prefix: "entries/" }; query; ) {
+    for (let query: ScanQuery | undefined = { prefix: "entries/" }; query;) {
       const page: ScanPage = await cluster.scan(query, how);
       for (const { key } of page.entries) keys.add(key);
       query = page.next;

@@ -96,7 +96,7 @@ t.test("many keys are deleted at once, and by many at a time", { skip }, async (
   const cluster = await defaultDeadlines.open({ data: join(disk, "data"), replicas: 2 });
   t.teardown(() => cluster.close());
   const keys: string[] = [];
-  for (let isFull = false; !isFull; ) {
+  for (let isFull = false; !isFull;) {
     const names = Array.from({ length: 500 }, (_, index) => `k/${keys.length + index}`);
     const result = await settled(() =>
       cluster.transact(names.map((key): Operation => ({ op: "put", key, value: "v".repeat(100) }))),

@@ -48,7 +48,7 @@ function someScan(): ScanQuery {
 
 async function pagesOf(t: Transaction, query: ScanQuery): Promise<[string, Json][][]> {
   const pages: [string, Json][][] = [];
-  for (let rest: ScanQuery | undefined = query; rest; ) {
+  for (let rest: ScanQuery | undefined = query; rest;) {
     const page: ScanPage = await t.scan(rest);
     pages.push(page.entries.map(({ key, value }) => [String(key), value as Json]));
     rest = page.next;

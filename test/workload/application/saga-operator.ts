@@ -103,7 +103,7 @@ class Operator {
 
   /** The interval grows with the time that a read takes, so that polling does not slow down a slow machine further. */
   async #await({ token, state }: NonNullable<Move["awaits"]>, pollMs = POLL_MS): Promise<void> {
-    for (const endsAt = Date.now() + PATIENCE_MS; Date.now() < endsAt; ) {
+    for (const endsAt = Date.now() + PATIENCE_MS; Date.now() < endsAt;) {
       const startedAt = Date.now();
       const job = await this.#get(token);
       const { state: current = "done" } = job ?? (await this.#get(this.#root)) ?? {};

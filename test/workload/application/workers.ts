@@ -60,7 +60,7 @@ export class Workers {
         () => false,
       );
     // A `resume` that has failed can still take effect during any later pause.
-    for (let isCertain = true; !this.#isClosed; ) {
+    for (let isCertain = true; !this.#isClosed;) {
       if (!(await succeeds(queue.resume()))) isCertain = false;
       await sleep(intervalMs);
       const [isPaused, from] = [await succeeds(queue.pause()), Date.now()];

@@ -35,7 +35,7 @@ export function planOf({ setup, seed, seconds, faults }: Choice): Plan {
   const calmMs = kinds.length > 0 ? CALM_MS : 1000 * seconds;
   const steps: Step[] = [];
   let deck: FaultName[] = [];
-  for (let leftMs = 1000 * seconds - calmMs; leftMs > 0; ) {
+  for (let leftMs = 1000 * seconds - calmMs; leftMs > 0;) {
     if (deck.length === 0) deck = random.shuffled(kinds);
     const fault = deck.pop() as FaultName;
     const ms = Math.min(leftMs, 1000 * random.pick(FAULTS[fault].durations));

@@ -66,7 +66,7 @@ export async function awaitEnd(fleet: Fleet): Promise<void> {
     throw new Overdue(`${left.length} calls or jobs are left, such as ${left.slice(0, SHOWN_JOBS).join(", ")}`, tokens);
   };
   // A job that changes its state between two listings can be missed, so the end must be seen twice in a row.
-  for (let streak = 0; streak < 2; ) {
+  for (let streak = 0; streak < 2;) {
     const milestones = milestonesIn(fleet.history.read());
     const isOver = await eventually("the remaining work made no progress", fleet.recoveryMs, requireProgress).catch(
       // On a slow machine, two listings can take longer than the deadline. The history then shows the progress.

@@ -159,7 +159,7 @@ export class Operator {
   *#run(procedure: Procedure<unknown>, { mishap }: Errand): Waiting<void> {
     const { steps } = new SimulatedSite(this.#around);
     let changes = 0;
-    for (let next = procedure.next(); !next.done; ) {
+    for (let next = procedure.next(); !next.done;) {
       const { name, args } = next.value;
       if (name === "force") throw new Error("the simulated operator forces no repair");
       if (CHANGING.has(name)) this.#cluster.note(`step ${name} ${JSON.stringify(args[0]) ?? ""}`.slice(0, 100));

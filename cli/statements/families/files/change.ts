@@ -88,7 +88,7 @@ async function runOnce(cluster: ReturningCluster, attempt: Attempt, prefixes: re
 }
 
 async function* filesIn(files: Pick<TransactionFiles, "list">, prefix: string): AsyncIterable<FileStat> {
-  for (let query: ListFilesQuery | undefined = { prefix, limit: LIMITS.pageEntries }; query; ) {
+  for (let query: ListFilesQuery | undefined = { prefix, limit: LIMITS.pageEntries }; query;) {
     const page = await files.list(query);
     yield* page.files;
     query = page.next;

@@ -121,7 +121,7 @@ function notOrdinary(path: string, kind: EntryKind): Problem {
 }
 
 async function* bytesOf(handle: FileHandle, size: number, path: string): AsyncGenerator<Uint8Array> {
-  for (let position = 0; position < size; ) {
+  for (let position = 0; position < size;) {
     const buffer = Buffer.allocUnsafeSlow(Math.min(PIECE_BYTES, size - position));
     const { bytesRead } = await onDisk(path, handle.read(buffer, 0, buffer.length, position));
     if (bytesRead === 0) throw new Shorter();

@@ -152,7 +152,7 @@ async function inParts<Item>(
   most: number,
   add: (part: Item[]) => Promise<void>,
 ): Promise<void> {
-  for (let start = 0, size = most; start < items.length; ) {
+  for (let start = 0, size = most; start < items.length;) {
     const part = items.slice(start, start + size);
     try {
       await add(part);

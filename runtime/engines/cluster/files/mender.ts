@@ -130,7 +130,7 @@ export class Mender {
     if (room < size) throw new AyesError("disk-full", `the file needs ${size} bytes, but only ${room} are available`);
     const file = await keeper.stage(newId());
     try {
-      for (let position = 0; position < size; ) {
+      for (let position = 0; position < size;) {
         if (this.#closed) throw new AyesError("closed");
         const bytes = await source.read(position);
         await file.write(bytes, position);

@@ -72,7 +72,7 @@ export class Restorer {
     const { snapshot, mender } = this.#options;
     const restored: Restored = { contents: 0, lost: [] };
     const seen = new Set<Digest>();
-    for (let scan: ScanQuery | undefined = FILES; scan; ) {
+    for (let scan: ScanQuery | undefined = FILES; scan;) {
       const { pages }: Snapshot = await snapshot({ scans: [scan] }, { replica: node, read: "committed" });
       for (const { key, value } of pages[0]?.entries ?? []) {
         const row = value as FileRow;

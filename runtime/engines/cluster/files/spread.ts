@@ -27,7 +27,7 @@ async function copy(reading: Reading, name: string, keeper: Keeper): Promise<voi
   const file = await keeper.stage(newId());
   try {
     const chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
-    for (let position = 0; position < reading.size; ) {
+    for (let position = 0; position < reading.size;) {
       const length = await reading.read(chunk, position);
       if (length === 0) throw new AyesError("storage-failed", "a staged file ended before its expected size");
       await file.write(chunk.subarray(0, length), position);

@@ -94,7 +94,7 @@ export class Site {
     const procedure = begin({ ...members, membership: shape.membership, isRemote: distance !== undefined });
     const steps: Carried = { ...this.#asking(), ...this.#onNodes(), ...this.#onStorage(), ...this.#onMembers() };
     try {
-      for (let next = procedure.next(); ; ) {
+      for (let next = procedure.next(); ;) {
         if (next.done) return next.value;
         let result: unknown;
         try {

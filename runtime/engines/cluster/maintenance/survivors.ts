@@ -23,7 +23,7 @@ export async function requireContents(
   supervisor: Supervisor,
 ): Promise<string[]> {
   let lacking = await lackingAtAll(survivors, supervisor);
-  for (let before = Number.POSITIVE_INFINITY; lacking.length > 0 && lacking.length < before; ) {
+  for (let before = Number.POSITIVE_INFINITY; lacking.length > 0 && lacking.length < before;) {
     before = lacking.length;
     await sleep(PROGRESS_MS);
     lacking = await lackingAtAll(survivors, supervisor);

@@ -73,7 +73,7 @@ export class ChangeStream {
 
   async #follow(question: Question, since: Position, deadline: Deadline): Promise<ChangeBatch> {
     const { prefix = "", limit } = question;
-    for (let position = since; ; ) {
+    for (let position = since; ;) {
       const ring = await this.#running();
       if (!ring.covers(position)) {
         const missed = await this.#catchUpWith(ring, question, position, deadline);

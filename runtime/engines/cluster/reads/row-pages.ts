@@ -16,7 +16,7 @@ export function questionFor(about: Pick<ReadQuestion, "keys" | "ranges">, deadli
 
 /** `deadlineMs` holds for each page of `limit` rows. */
 export async function* rowPages(ask: Ask, range: KeyRange, limit: number, deadlineMs: Millis): AsyncGenerator<RowPage> {
-  for (let rest: KeyRange | undefined = range; rest; ) {
+  for (let rest: KeyRange | undefined = range; rest;) {
     const ranges = [{ range: rest, limit, reverse: false }];
     const { pages, position } = await ask(questionFor({ keys: [], ranges }, deadlineMs));
     const [{ entries, more }] = pages as [Page];

@@ -96,7 +96,7 @@ function* sizingMatches(
   const { limit, offset, isSummary, only } = page;
   const cursor = new SummaryCursor(queue, state, matcher.scan, isDescending(state, page));
   const numbers: number[] = [];
-  for (let seen = 0; numbers.length < limit; ) {
+  for (let seen = 0; numbers.length < limit;) {
     const found = yield* cursor.next(sql);
     if (!found) break;
     const matches = found.jobs.filter((job) => (only === undefined || job.kind === only) && matcher.matches(job));
@@ -152,7 +152,7 @@ function* fetching(
 ): Script<{ records: JobRecord[]; numbers: number[]; last: number | undefined }> {
   const found: number[] = [];
   const records: JobRecord[] = [];
-  for (let rest = sized; rest.length > 0; ) {
+  for (let rest = sized; rest.length > 0;) {
     const numbers = numbersWithin(rest, FETCH_BYTES);
     const rows = yield sql.onPrimary(
       q`select ${recordColumns(sql, isSummary)} ${withNumbers(sql, numbers)} and ${condition}`,

@@ -17,7 +17,7 @@ export function runScript<Result>(
   ask: (statements: readonly Fragment[]) => Promise<Rows> | Rows,
 ): Promise<Result> | Result {
   const resume = (answer: Rows): Promise<Result> | Result => {
-    for (let step = script.next(answer); ; ) {
+    for (let step = script.next(answer); ;) {
       if (step.done) return step.value;
       const rows = ask(step.value);
       if ("then" in rows) return rows.then(resume);

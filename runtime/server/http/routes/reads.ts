@@ -142,7 +142,7 @@ function linesFrom(request: Request, start: ScanQuery, first: PageBody, look: Re
   };
   // A page without room is dropped, and read again when it has room.
   const send = async (out: StreamingApi, share: Share): Promise<void> => {
-    for (let query: SnapshotScan | undefined = start; ; ) {
+    for (let query: SnapshotScan | undefined = start; ;) {
       share.hold(0);
       if (bytes <= reserved || share.tryAdd(bytes)) {
         share.hold(bytes, Number.POSITIVE_INFINITY);

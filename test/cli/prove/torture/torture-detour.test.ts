@@ -98,7 +98,7 @@ t.test("delay: everything arrives, in order, but later", async (t) => {
     probe += 1;
     one.send(envelope("n1", "n2", probe));
     const inTime = timeLimit("the replies have arrived");
-    for (const last = reply + 20; reply < last; ) {
+    for (const last = reply + 20; reply < last;) {
       reply += 1;
       two.send(envelope("n2", "n1", reply));
       while (inbox.seqs("n2").length < reply && inTime()) await nextTurn();

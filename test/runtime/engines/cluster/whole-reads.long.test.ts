@@ -211,7 +211,7 @@ t.test("a collection's page finds an entry that moves past the keys of a nested 
   for (const id of [6, 7, 8, 20]) await orders.put(id, "stays");
   for (const order of [10, 11]) await putLines(order, 6000);
   const pages = [];
-  for (let query: CollectionQuery | undefined = { limit: 2 }; query; ) {
+  for (let query: CollectionQuery | undefined = { limit: 2 }; query;) {
     const page: CollectionPage<unknown> = await orders.scan(query);
     pages.push(page.entries.map(({ id }) => id));
     query = page.next;

@@ -71,7 +71,7 @@ t.test("members die and hang", { skip: NO_ETCD }, async (t) => {
     t.match(await shop.get(`without a quorum/${key}`, { deadlineMs: 60_000 }), { value: undefined });
   });
   const { value: sum } = await shop.get("led");
-  for (let seen = 0; seen < Number(sum); ) {
+  for (let seen = 0; seen < Number(sum);) {
     const { value } = await watch.next();
     seen += 1;
     if (value.changes[0]?.value !== seen) t.fail(`the watch says ${value.changes[0]?.value} after ${seen - 1}`);

@@ -33,7 +33,7 @@ async function linked(t: Test) {
   const restore = await saved(server);
   /** Has other programs write, for as long as it takes to reach this revision again. */
   const reach = async (position: string | undefined, value: string) => {
-    for (let revision = 0; revision < Number(position?.split(".").at(-1)); ) {
+    for (let revision = 0; revision < Number(position?.split(".").at(-1));) {
       ({ revision } = await raw.transact({ do: [{ put: "data/seat/1", value: `other\n"${value}"` }] }));
     }
   };

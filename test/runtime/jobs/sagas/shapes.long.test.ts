@@ -51,7 +51,7 @@ class Outage extends Scene {
     if (this.isDown && name.endsWith("!")) throw new Error("status 503");
     if (!this.isDown) this.repeated.push(name);
     // Children that end in the same millisecond would have no certain order.
-    for (const now = Date.now(); Date.now() <= now + 1; ) await setImmediate();
+    for (const now = Date.now(); Date.now() <= now + 1;) await setImmediate();
     return name;
   }
 }

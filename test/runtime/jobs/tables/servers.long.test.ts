@@ -79,7 +79,7 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
     for (const cart of numbers(8)) await queue.send(0, { id: `cart-${cart}`, delayMs: 3_600_000 });
     const debounce = async (cart: number): Promise<void> => {
       const transaction = await begin(t, database, "repeatable read");
-      for (let round = 0; round < 50; ) {
+      for (let round = 0; round < 50;) {
         try {
           await queue.send(round, { id: `cart-${cart}`, replace: true, delayMs: 3_600_000, transaction });
           await queue.send(round, { transaction });

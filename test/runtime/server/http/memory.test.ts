@@ -137,7 +137,7 @@ async function backlogged(t: Test): Promise<{ socket: Socket; take(bytes: number
   followProgress(socket);
   const chunks = client[Symbol.asyncIterator]();
   const take = async (bytes: number): Promise<void> => {
-    for (let taken = 0; taken < bytes; ) taken += (await chunks.next()).value.length;
+    for (let taken = 0; taken < bytes;) taken += (await chunks.next()).value.length;
   };
   return { socket, take };
 }

@@ -28,7 +28,7 @@ t.test("reads start in their order, a few in each turn of the event loop", async
   const started: number[] = [];
   const read = (number: number) => async () => {
     started.push(number);
-    for (const end = performance.now() + 4; performance.now() < end; );
+    for (const end = performance.now() + 4; performance.now() < end;);
   };
   const reads = Array.from({ length: 30 }, (_, number) => pacer.run(read(number), 600_000));
   const late = codeOf(pacer.run(read(-1), 1));

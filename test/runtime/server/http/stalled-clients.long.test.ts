@@ -125,7 +125,7 @@ async function outlast(t: Test, stall: (index: number) => Promise<Socket>): Prom
 /** Reads as an `EventSource` does, which resumes from the last id after it has been disconnected. */
 async function keysOfWatch(): Promise<number[]> {
   const keys: number[] = [];
-  for (let since = positions[0]; keys.length < DOCUMENTS; ) {
+  for (let since = positions[0]; keys.length < DOCUMENTS;) {
     const { body } = await fetch(new URL(`v1/watch?prefix=documents/&since=${since}`, url));
     let rest = "";
     const read = async () => {

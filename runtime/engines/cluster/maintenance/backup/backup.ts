@@ -109,7 +109,7 @@ async function* bytesOf(
     yield { kind: "content", digest, size };
     const bytes = new VerifiedContent(content, keepers, () => undefined);
     try {
-      for (let position = 0; position < size; ) {
+      for (let position = 0; position < size;) {
         const chunk = await bytes.read(position).catch((error: unknown) => {
           if (error instanceof AyesError && error.code === "unavailable") throw error;
           const detail = `no replica has an intact copy of the file with digest ${digest}`;

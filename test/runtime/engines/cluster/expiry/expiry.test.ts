@@ -83,7 +83,7 @@ t.test("whoever is alone loses no write to an expiry, also under an id of one's 
   const cluster = await open({ temporary: true, replicas: 3 });
   t.teardown(() => cluster.close());
   const lost: unknown[] = [];
-  for (const end = Date.now() + 3000; Date.now() < end; ) {
+  for (const end = Date.now() + 3000; Date.now() < end;) {
     const number = Math.floor(Math.random() * 30);
     const result = await cluster.put(`session/${number}`, 1, {
       ttlMs: 1 + 10 * number,

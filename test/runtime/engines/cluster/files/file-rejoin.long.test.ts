@@ -20,7 +20,7 @@ t.test("files that come and go while verify looks are no damage", async (t) => {
     }
   })();
   const inTime = timeLimit("files have committed during three checks");
-  for (let overlaps = 0; overlaps < 3 && inTime(); ) {
+  for (let overlaps = 0; overlaps < 3 && inTime();) {
     const before = commits;
     const { whole, nodes } = await cluster.verify();
     if (commits > before) overlaps += 1;
