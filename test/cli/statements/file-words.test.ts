@@ -35,7 +35,7 @@ t.test("the others, and several in one transaction", async (t) => {
     { kind: "step", step: { kind: "rm", path: "a" } },
     { kind: "step", step: { kind: "mv", source: "a", target: "b" } },
     { kind: "step", step: { kind: "cp", source: "a", target: "b/c" } },
-    { kind: "ls", prefix: "", limit: 1000 },
+    { kind: "ls", prefix: "" },
     { kind: "ls", prefix: "site", limit: 5 },
     { kind: "stat", path: "a", options: { replica: "n2" } },
   ]);
