@@ -9,7 +9,7 @@ import { VERSION } from "../../runtime/support/version.js";
 import { removePath, replaceFile } from "../../storage/system.js";
 import { selectDeclarations } from "./declarations.js";
 import { includedLicences, isIncluded } from "./included-packages.js";
-import { chunksLoadedOnce, requiredOnDemand, writeCommonjsEntry } from "./require-entry.js";
+import { chunksLoadedOnce, honoForSandboxes, requiredOnDemand, writeCommonjsEntry } from "./require-entry.js";
 import { traceableLmdb } from "./traceable-lmdb.js";
 
 const COMPILED = new URL("../../", import.meta.url);
@@ -127,7 +127,7 @@ async function bundle(entries: readonly string[], dir: string, { output, placeOf
       dependencies(output),
       constantVersion(),
       ...(output.format === "cjs" ? [traceableLmdb(), requiredOnDemand(join(FOLDER, "runtime"))] : []),
-      ...(entries.includes(SHELL) ? [chunksLoadedOnce(nameOf(CLIENT))] : []),
+      ...(entries.includes(SHELL) ? [chunksLoadedOnce(nameOf(CLIENT)), honoForSandboxes()] : []),
       places(placeOf),
     ],
     ...(hasRealTimers && { transform: { inject: REAL_GLOBALS } }),

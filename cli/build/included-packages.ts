@@ -22,7 +22,8 @@ export function isIncluded(specifier: string): boolean {
 
 /** Throws if a package has no licence file. */
 export function includedLicences(): string {
-  const texts = [...INCLUDED].map((name) => {
+  // `require-entry.ts` copies Hono for Jest.
+  const texts = [...INCLUDED, "hono", "@hono/node-server"].map((name) => {
     const file = readdirSync(folderOf(name)).find((file) => /^licen[cs]e/i.test(file)) ?? "LICENSE";
     return `## ${name} ${manifestOf(name).version}\n\n${readFileSync(new URL(file, folderOf(name)), "utf8").trim()}\n`;
   });

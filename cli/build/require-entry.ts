@@ -23,6 +23,38 @@ export function writeCommonjsEntry(folder: string): void {
   writeFileSync(join(types, "index.d.ts"), 'export * from "../../runtime/client.js";\n');
 }
 
+/** These packages load Hono, which is only an ES module. */
+const HONO = ["hono", "hono/streaming", "@hono/node-server", "@hono/node-server/utils/response"];
+const HONO_COPY = "hono-for-jest.cjs";
+
+/** Jest cannot require an ES module without an option. So a sandbox gets a copy of Hono, and every real server gets the installed package. */
+export function honoForSandboxes(): Plugin {
+  const ofPackage = /\brequire\("([^"]+)"\)/g;
+  const choice = (call: string, name: string): string =>
+    HONO.includes(name) ? `(module.require instanceof Function ? ${call} : require("./${HONO_COPY}"))` : call;
+  return {
+    name: "hono-for-sandboxes",
+    renderChunk: (code) => code.replaceAll(ofPackage, choice),
+    async writeBundle({ dir = "" }) {
+      const { build } = await import("rolldown");
+      const source = HONO.map((name) => `export * from "${name}";`).join("\n");
+      const entry: Plugin = {
+        name: "entry",
+        resolveId: (id) => (id === "entry" ? id : undefined),
+        load: (id) => (id === "entry" ? source : undefined),
+      };
+      const output = { file: join(dir, HONO_COPY), format: "cjs", codeSplitting: false, comments: false } as const;
+      await build({
+        input: "entry",
+        platform: "node",
+        plugins: [entry],
+        experimental: { attachDebugInfo: "none" },
+        output,
+      });
+    },
+  };
+}
+
 /** Jest cannot run `import()` without an option, so the library requires the packages that it loads on demand. */
 export function requiredOnDemand(library: string): Plugin {
   const ofPackage = /\bimport\((name|"[^."][^"]*")\)/g;

@@ -73,21 +73,16 @@ function codeOf(file: string): string {
   return readFileSync(file, "utf8").replaceAll(/try \{\s+require\("@lmdb\/[^"]+"\);\s+\} catch \{\}/g, "");
 }
 
-t.test(
-  "bundles require no package that is an ES module: its default export would not be where they look",
-  async (t) => {
-    const bundled = join(ROOT, "dist", "bundled");
-    const files = readdirSync(bundled, { withFileTypes: true }).filter((entry) => entry.isFile());
-    const texts = files.map(({ name }) => codeOf(join(bundled, name)));
-    const found = texts.flatMap((text) =>
-      [...text.matchAll(/require\("([^."][^"]*)"\)/g)].map(([, name = ""]) => name),
-    );
-    const packages = [...new Set(found)].filter((name) => !isBuiltin(name));
-    t.ok(packages.includes("msgpackr"));
-    const load = createRequire(join(bundled, "any.cjs"));
-    for (const name of packages) t.notOk(types.isModuleNamespaceObject(load(name)), name);
-  },
-);
+t.test("bundles require no ES module that has a default export, which would not be where they look", async (t) => {
+  const bundled = join(ROOT, "dist", "bundled");
+  const files = readdirSync(bundled, { withFileTypes: true }).filter((entry) => entry.isFile());
+  const texts = files.map(({ name }) => codeOf(join(bundled, name)));
+  const found = texts.flatMap((text) => [...text.matchAll(/require\("([^."][^"]*)"\)/g)].map(([, name = ""]) => name));
+  const packages = [...new Set(found)].filter((name) => !isBuiltin(name));
+  t.ok(packages.includes("msgpackr"));
+  const load = createRequire(join(bundled, "any.cjs"));
+  for (const name of packages) t.notOk(types.isModuleNamespaceObject(load(name)) && "default" in load(name), name);
+});
 
 t.test("bundles load no package that only a checkout has", async (t) => {
   const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<string, object>;
