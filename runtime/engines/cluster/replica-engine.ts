@@ -95,7 +95,9 @@ class View {
       status: () => this.#status(),
       outcome: async (asked: string) => {
         const txn = checkId(asked);
-        return this.#withRetries(outcomeOf(txn, await inspection.records(self, txn)) ?? (await refuse()));
+        const logged = outcomeOf(txn, await inspection.records(self, txn));
+        const known = await this.#withRetries(logged ?? { outcome: "not-found", txn });
+        return known.outcome === "not-found" ? refuse() : known;
       },
       trace: (txn: string) => traces.trace(txn),
       traces: (query?: TraceQuery) => traces.traces(query),
@@ -115,7 +117,7 @@ class View {
     });
   }
 
-  /** A retry under an idempotency key may have committed with another id. A participant that is cut off answers from its own data. */
+  /** A request under an idempotency key commits with another id. A participant that is cut off answers from its own data. */
   async #withRetries(known: OutcomeAnswer): Promise<OutcomeAnswer> {
     const calls = this.#post.reads?.calls;
     if (!calls) return known;
