@@ -51,7 +51,7 @@ const PUBLIC =
   off on once onConnect pipeline prependListener promise query queryRunner target raw refreshMaterializedView release releaseConnection reserve rollback rows
   addHook afterCommit afterRollback commitDistributed cursor each escapeId fileControl getDialect getQueryInterface prepare subscribers
   bytesWritten alone cause getTransactionStatus manager mark transaction withUserParams
-  savepoint setIsolationLevel sql startTransaction supportsReturning supportsTransactionalDdl text type unlisten unref unsafe user verify`.split(
+  savepoint setIsolationLevel sql startTransaction supportsReturning supportsTransactionalDdl text type unlisten unref unsafe user verify warningStatus`.split(
     /\s+/,
   );
 
