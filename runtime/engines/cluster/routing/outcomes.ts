@@ -14,7 +14,8 @@ import type { Router } from "./router.js";
 export async function lookUpOutcome(router: Router, txn: TxnId, deadlineMs: Millis): Promise<OutcomeAnswer> {
   const coordinator = router.coordinators.homeOf(txn);
   const first = router.isUp(coordinator) ? coordinator : router.liveReplicas()[0];
-  if (first === undefined) throw new AyesError("unavailable", `coordinator ${coordinator} and all replicas are down`);
+  if (first === undefined)
+    throw new AyesError("unavailable", `coordinator ${coordinator} and all replicas are down`, { node: coordinator });
   const exchange = router.exchange(deadlineMs);
   try {
     // A node answers from its log as a coordinator for "2pc", and from its log as a participant for "3pc".
