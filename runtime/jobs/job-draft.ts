@@ -212,7 +212,10 @@ function keepsRecipient(change: Change, index: number, changes: readonly Change[
 
 function tooLarge(limit: string): AyesError {
   const detail = `the jobs, events and cancellations of the transaction exceed ${limit}. This call had no effect`;
-  return new AyesError("too-large", detail, { next: "use several transactions" });
+  const error = new AyesError("too-large", detail, { next: "use several transactions" });
+  // Until its stack is read, an error keeps the objects of its frames alive, and with them all jobs of this draft.
+  void error.stack;
+  return error;
 }
 
 /** The draft of a transaction function's argument. The public type of `t` does not show it. */
