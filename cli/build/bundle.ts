@@ -41,10 +41,10 @@ const GREETING = `try {
 
 /**
  * Lets Node keep what it has compiled beside the bundles, if it may write there: that saves a third of the time
- * to load them. It takes nothing that was made of other code or by another Node.
+ * to load them. It takes nothing that was made of other code or by another Node. Deno lacks the function.
  */
 const KEPT = "compiled";
-const KEEPING = `require("node:module").enableCompileCache(require("node:path").join(__dirname, "..", "${KEPT}"));`;
+const KEEPING = `require("node:module").enableCompileCache?.(require("node:path").join(__dirname, "..", "${KEPT}"));`;
 
 /** How modules are put together, and how they then find the files that lay beside them. */
 type Form = { output: OutputOptions; placeOf(module: string): string };

@@ -1,7 +1,7 @@
 /** Folders for tests: made from what shall be in them, and told as what is in them. */
 
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
 import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 
 /** Paths, and what is in each. */
@@ -19,7 +19,12 @@ export function make(root: string, contents: Contents): string {
 /** All files of a folder. */
 export function contentsOf(root: string): Contents {
   const entries = readdirSync(root, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
-  const files = entries.map((entry) => join(entry.parentPath, entry.name)).sort();
+  // The listing follows links to folders.
+  const isOwn = (folder: string) => realpathSync(folder) === join(realpathSync(root), relative(root, folder));
+  const files = entries
+    .filter(({ parentPath }) => isOwn(parentPath))
+    .map((entry) => join(entry.parentPath, entry.name))
+    .sort();
   return Object.fromEntries(files.map((place) => [place.slice(root.length + 1), readFileSync(place, "utf8")]));
 }
 

@@ -28,14 +28,8 @@ t.test("a file whose statements hold fails all the same by what nobody handles o
   t.match(rejected, { passed: false, totals: { fail: 1 }, output: /nobody listens/ });
 });
 
-t.test("of the experimental features, only SQLite may cause a warning", async (t) => {
-  const folder = t.testdir();
-  for (const [feature, passed] of Object.entries({ SQLite: true, WASI: false })) {
-    const file = join(folder, `${feature}.mjs`);
-    writeFileSync(
-      file,
-      `${HOLDS} process.emitWarning("${feature} is an experimental feature", "ExperimentalWarning");`,
-    );
-    t.match(await runFile(file), { passed }, feature);
-  }
+t.test("the warning of an experimental feature fails a file", async (t) => {
+  const file = join(t.testdir(), "experimental.mjs");
+  writeFileSync(file, `${HOLDS} process.emitWarning("WASI is an experimental feature", "ExperimentalWarning");`);
+  t.match(await runFile(file), { passed: false });
 });

@@ -27,9 +27,10 @@ async function meaningOf(text: string, cut: typeof pieces = pieces): Promise<obj
   for await (const piece of cut(Readable.from([text]))) {
     if (piece.problem) throw new Error(`${piece.problem.message} in ${JSON.stringify(piece.text)}`);
     for (const statement of piece.statements) {
-      // The last release has `runsAs`, and applies the default limit of `keys` when it parses.
+      // The last release has `runsAs`, and applies the default limits of `keys` and `ls` when it parses.
       const { ambiguity: _, question: __, runsAs: ___, ...meaning } = statement as Statement & { runsAs?: string };
-      found.push(meaning.kind === "keys" ? { limit: 100, ...meaning } : meaning);
+      const limit = ({ keys: 100, ls: 1000 } as Record<string, number>)[meaning.kind];
+      found.push(limit ? { limit, ...meaning } : meaning);
     }
   }
   return found;

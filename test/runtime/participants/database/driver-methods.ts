@@ -15,7 +15,7 @@ const ENDINGS = "release end close destroy dispose asyncDispose";
 
 export const METHODS = {
   "SQLite connection": {
-    refused: `exec prepare transaction pragma explain createTagStore createSession applyChangeset open location backup serialize deserialize
+    refused: `exec prepare transaction pragma explain createTagStore createSession createModule applyChangeset open location backup serialize deserialize
       function aggregate table authorizer setAuthorizer loadExtension enableLoadExtension enableDefensive defaultSafeIntegers unsafeMode
       interrupt sync syncUntil maxWriteReplicationIndex inspect`,
     ignored: "close dispose",
