@@ -9,8 +9,11 @@ import type { Address, Key, KeyRange, Millis, Stored } from "../transaction.js";
 /** One range of a count. `rest` is the part that has not been read yet. */
 type Tally = { query: RangeQuery; keys: number; rest: KeyRange | undefined };
 
-/** `first` is the answer with the first pages. A key that has expired at `date` is absent. */
-export type Count = { client: Address; first: Values; tallies: Tally[]; date: Millis; until: Millis };
+/** `first` is the answer with the first pages. A key that has expired at `date` is absent. The next heartbeat is due at `beatAt`. */
+export type Count = { client: Address; first: Values; tallies: Tally[]; date: Millis; until: Millis; beatAt: Millis };
+
+/** A client asks another replica after 200 ms without a message, and that replica would repeat the whole count. */
+const HEARTBEAT_MS = 50;
 
 export class Counts {
   #running: Count[] = [];
@@ -25,7 +28,7 @@ export class Counts {
     // EXP4. No later transaction may extend a key that a later page leaves out.
     env.expiries.foundAll(date, env);
     const tallies = ranges.map((query, index) => tallyAfter(query, 0, pages[index] as Page));
-    this.#running.push({ client, first, tallies, date, until });
+    this.#running.push({ client, first, tallies, date, until, beatAt: env.now + HEARTBEAT_MS });
     return [];
   }
 
@@ -46,7 +49,10 @@ export class Counts {
     tallies[index] = tallyAfter(query, keys, new LiveData(env, date).page({ ...query, range: rest as KeyRange }));
     if (tallies.every((tally) => !tally.rest)) return answer(client, { ...first, pages: tallies.map(wholePage) });
     this.#running.push(count);
-    return [];
+    if (env.now < count.beatAt) return [];
+    count.beatAt = env.now + HEARTBEAT_MS;
+    // No request has the number 0, so the client notes only that this replica responds.
+    return answer(client, { kind: "values", request: 0, waited: false, position: first.position });
   }
 
   get size(): number {

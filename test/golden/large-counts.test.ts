@@ -13,6 +13,7 @@ const EXPIRES_AT = 50_000;
 class Counting {
   readonly stage = new Stage(["c1", "n1"], "2pc");
   readonly counts: number[][] = [];
+  heartbeats = 0;
   #requests = 0;
 
   constructor() {
@@ -48,8 +49,11 @@ class Counting {
     this.stage.actor("c1").loop.flush();
     this.stage.run();
     const answers = this.stage.takeAnswers();
-    for (const body of answers)
-      if (body.kind === "values") this.counts.push(body.pages?.map(({ version }) => countIn(version)) ?? []);
+    for (const body of answers) {
+      if (body.kind !== "values") continue;
+      if (body.request === 0) this.heartbeats += 1;
+      else this.counts.push(body.pages?.map(({ version }) => countIn(version)) ?? []);
+    }
     return answers;
   }
 }
@@ -101,4 +105,16 @@ t.test("a count ends at its deadline, and does not delay another for longer", as
   node.idle(250);
   t.same(node.counts, [[200, 200]]);
   t.equal(node.stage.actor("n1").core.sizes().readers, 0);
+});
+
+t.test("a replica sends heartbeats for as long as it counts", async (t) => {
+  const node = new Counting();
+  node.write(KEYS.map((key) => put(key)));
+  node.count();
+  node.idle(40);
+  t.equal(node.heartbeats, 0, "a short count needs none");
+  node.idle(120);
+  t.same([node.heartbeats, node.counts], [3, []], "one for every 50 ms");
+  node.idle(300);
+  t.same([node.heartbeats, node.counts], [3, [[200, 200]]]);
 });
