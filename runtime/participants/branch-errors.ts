@@ -10,6 +10,13 @@ export function noResponse(label: string, waitedMs: number): AyesError {
   return new AyesError("store-away", `${label} did not respond ${withinText(waitedMs)}`);
 }
 
+/** The participant has served other transactions during this wait. */
+export function overloaded(label: string, waitedMs: number): AyesError {
+  const detail = `${label} is overloaded: the transaction waited ${Math.round(waitedMs)} ms for a connection, and has too little time left to finish. Nothing was written`;
+  const next = "run fewer or shorter transactions, make the pool larger, or raise deadlineMs";
+  return new AyesError("store-away", detail, { next });
+}
+
 /** Why a participant has not begun its branch, if it does not explain the error itself. */
 export function notBegun(label: string, error: unknown): Why {
   const { why } = asAyesError(error);

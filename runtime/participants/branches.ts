@@ -48,6 +48,10 @@ export class Branches {
   readonly txn: string;
   /** Whether every participant has acknowledged the commit. */
   isCommitted = false;
+  /** Whether the wait for a connection has left too little time for the transaction, and so also for a retry. */
+  isCrowdedOut = false;
+  /** For each branch: when it has begun, and how long it had waited by then. */
+  readonly #holds: { member: Member; since: number; waitedMs: number }[] = [];
   readonly #joined = new Map<string, Joined>();
   /** The branches that vote, which are all but that of the deciding database. */
   readonly #voting = new Map<string, CustomBranch<unknown>>();
@@ -256,6 +260,7 @@ export class Branches {
     return new TwoPhaseCommit(txn, [...this.#votersWith(keys), ...folders], {
       afterVotes: () => requireAllSent(this.#begun, (name) => coordinator.labelOf(name)),
       afterEnd: (outcome, prepared, isAborted) => {
+        this.#noteHolds();
         this.#isAborted = isAborted;
         this.isCommitted = outcome === "committed";
         coordinator.ended(txn, outcome, coordinator.judgesOf(prepared, this.#deciding?.member));
@@ -287,9 +292,16 @@ export class Branches {
     this.#isEnded = true;
     for (const { streams } of this.#gates) streams.endAfter(0);
     const [haveEnded] = await Promise.all([endAll(this.#votersWith(undefined), "aborted"), this.#deciding?.end()]);
+    this.#noteHolds();
     this.coordinator.ended(this.txn, haveEnded ? "aborted" : "unknown");
     this.#isAborted = true;
     return this.#rejectKeptWrites();
+  }
+
+  /** A hold counts only up to the wait before it. Otherwise a few long transactions would get the short ones behind them refused. */
+  #noteHolds(): void {
+    for (const { member, since, waitedMs } of this.#holds)
+      member.holdTime.note(Math.min(performance.now() - since, waitedMs));
   }
 
   #votersWith(keys: KeysInBranch | undefined): Voter[] {
@@ -327,7 +339,8 @@ export class Branches {
       this.#closedStore = name;
       return errors.poolClosed(label);
     }
-    const why = this.coordinator.explain(name, error) ?? errors.notBegun(label, error);
+    const known = this.isCrowdedOut && error instanceof AyesError ? error.why : this.coordinator.explain(name, error);
+    const why = known ?? errors.notBegun(label, error);
     const since = this.#failingSince.get(name);
     this.#failingSince.set(name, since ?? askedAt);
     this.#failure ??= since === undefined ? why : withTotalWait(why, performance.now() - since);
@@ -350,7 +363,7 @@ export class Branches {
           ? found.asDecider.begin(this.txn, options)
           : found.asParticipant.begin(this.#idIn(name), options);
       };
-      const refuse = (): Promise<Begun> => Promise.reject(errors.noResponse(found.label, withinMs - deadline.leftMs));
+      const refuse = (): Promise<Begun> => Promise.reject(this.#tooLate(name, withinMs - deadline.leftMs));
       opening = found.poolQueue.run(deadline, { send, refuse, isServed: () => true });
       return await admission.during(this.txn, name, opening);
     };
@@ -358,7 +371,13 @@ export class Branches {
     try {
       const begun = await within(withinMs, open());
       if (this.#isEnded) throw errors.alreadyEnded();
-      if (begun === TIMED_OUT || !member) throw errors.noResponse(this.coordinator.labelOf(name), withinMs);
+      if (begun === TIMED_OUT || !member) throw this.#tooLate(name, withinMs);
+      const [since, waitedMs] = [performance.now(), withinMs - deadline.leftMs];
+      member.servedAt = since;
+      // A pool serves its oldest request first. Under overload, every transaction would begin at its last moment and time out.
+      if (member.poolQueue.size > 0 && deadline.patienceMs(member.holdTime.ms) <= 0)
+        throw this.#tooLate(name, waitedMs);
+      this.#holds.push({ member, since, waitedMs });
       this.#begun.set(name, begun);
       if (!this.#isOver) this.#stopKeepingAlive ??= keepAliveWhileStopped(this.#begun, this.#leftMs);
       this.#failingSince.delete(name);
@@ -371,6 +390,13 @@ export class Branches {
     } finally {
       this.#beginning.delete(name);
     }
+  }
+
+  /** A participant that has served transactions during the wait is overloaded, and not unavailable. */
+  #tooLate(name: string, waitedMs: number): AyesError {
+    const isServing = (this.coordinator.known(name)?.servedAt ?? 0) > performance.now() - waitedMs;
+    this.isCrowdedOut ||= isServing;
+    return (isServing ? errors.overloaded : errors.noResponse)(this.coordinator.labelOf(name), waitedMs);
   }
 
   /** Whether this participant decides. Throws if the transaction has another one that cannot prepare. */

@@ -4,6 +4,7 @@ import { AyesError, asAyesError, sentences } from "../api/errors.js";
 import type { Log, LogEntry } from "../api/log.js";
 import type { CustomParticipant, Decider, Finding, Stores } from "../api/participants.js";
 import { Admission } from "../async/admission.js";
+import { ServiceTime } from "../async/deadline.js";
 import { Lazy } from "../async/lazy.js";
 import { type WarningCode, warnOnce } from "../diagnostics/warnings.js";
 import { compact } from "../support/defined-properties.js";
@@ -38,6 +39,10 @@ export class Member {
   readonly decider: Decider<unknown> | undefined;
   /** The transactions and reads that wait for a connection of its pool. */
   readonly poolQueue = new Admission(POOL_QUEUE_SLOTS, { maxRequests: Number.POSITIVE_INFINITY });
+  /** How long the transactions that have waited for a connection then hold it. */
+  readonly holdTime = new ServiceTime();
+  /** When a transaction has last got a connection. */
+  servedAt = 0;
   readonly #options: MemberOptions;
   #scope: string | undefined;
   #unable: Finding | undefined;

@@ -28,6 +28,11 @@ export class Enlisted {
     return this.folders.used.length > 0 || (this.branches?.isUsed ?? false);
   }
 
+  /** Whether the attempt has waited for a folder or a connection until a retry would be too late. */
+  get isCrowdedOut(): boolean {
+    return this.folders.isCrowdedOut || (this.branches?.isCrowdedOut ?? false);
+  }
+
   /** Why the attempt cannot commit, even if the function catches the error. */
   get failure(): Why | undefined {
     return this.folders.flaw ?? this.branches?.failure;

@@ -70,12 +70,12 @@ export async function runFunction<T>(
       const run = new Run({ engine, jobs, tally, settings, deadline, patienceMs, turns }, stagings, enlisted, expected);
       const ended = await run.go(work, attempts >= settings.maxAttempts);
       const pause = retryBackoffMs(attempts);
-      const isTooLate = pause >= patienceMs() || turns.isCrowdedOut || enlisted.folders.isCrowdedOut;
+      const isTooLate = pause >= patienceMs() || turns.isCrowdedOut || enlisted.isCrowdedOut;
       last = { run, result: { ...ended, attempts } };
       if (attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate || !("why" in ended)) break;
       expected = run.reads;
       stagings.endAttempt();
-      const waiting = turns.wait(ended.why, expected.keys, pause, patienceMs(turns.serviceMs));
+      const waiting = turns.wait(ended.why, expected.keys, pause, patienceMs(turns.serviceMs), expected.scans);
       await unlessAborted(signal, waiting, () => undefined);
       if (run.isRetryPointless(attempts + 1)) break;
     }
@@ -119,7 +119,7 @@ class Run {
     this.#stagings = stagings;
     const { replica: named } = shared.settings;
     const look = async (query: SnapshotQuery, replica: string | undefined) => {
-      shared.turns.widen(query.keys ?? []);
+      shared.turns.widen(query);
       const found = named === undefined ? shared.turns.found(query) : undefined;
       if (found) this.#isUnproven = true;
       return found ?? this.#ask(query, replica);
@@ -179,7 +179,7 @@ class Run {
     const commit = new AttemptCommit(attempt, this.#shared);
     const { operations, options } = commit;
     engine.capabilities.requireFit?.(operations, options.checks);
-    const entering = turns.enter(operations, options.checks, patienceMs());
+    const entering = turns.enter(operations, options.checks, patienceMs(), attempt);
     const why = entering && (await entering);
     // The last attempt tries to commit even at a hot key, because the function could not run again in its turn.
     if (why && !isLast) return { outcome: "aborted", why };

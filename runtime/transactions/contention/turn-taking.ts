@@ -1,18 +1,19 @@
 /**
- * Has functions and plain writes wait for their turn at keys that they have lost. Each has one turn at a time, and holds nothing
- * while it waits, or not for long: so none can wait for each other.
+ * Has functions and plain writes wait for their turn at keys and ranges that they have lost. Each has one turn at a time, and holds
+ * nothing while it waits, or not for long: so none can wait for each other.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileKey } from "../../../actors/data/file.js";
-import { isHiddenKey } from "../../../actors/data/key-order.js";
+import { FIRST_KEY, isHiddenKey, isWithin } from "../../../actors/data/key-order.js";
+import type { KeyRange } from "../../../actors/transaction.js";
 import type { Place, Turns } from "../../api/cluster/turns.js";
 import { asAyesError, type Why } from "../../api/errors.js";
-import type { Check, Key, Operation, Result, Value } from "../../api/operations.js";
+import type { Check, Key, Operation, Range, Result, Value } from "../../api/operations.js";
 import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { Admission } from "../../async/admission.js";
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
-import { coreKey, shownSubject } from "../../encoding/user-keys.js";
+import { coreKey, coreRange, shownRange, shownSubject } from "../../encoding/user-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { TURN_MS, TurnService } from "../../engines/cluster/key-queues/turn-service.js";
 import type { Capabilities, Engine, TurnLock } from "../../engines/engine.js";
@@ -20,6 +21,7 @@ import { HotKeys } from "../../engines/hot-keys.js";
 import { isAbout, retryBackoffMs } from "../../engines/retries.js";
 import { isFileOperation } from "../../validation/file-operations.js";
 import { checkKey } from "../../validation/keys.js";
+import type { Wanted } from "../read-set.js";
 import { CommitTurn } from "./commit-turn.js";
 
 /** Turns in the program that has the cluster open pass on what a function has written, which need not be read then. */
@@ -52,6 +54,8 @@ export class TurnTaking {
   #held: { keys: string[]; shares: readonly string[]; ticket: string; since: number } | undefined;
   /** What the function has last tried to commit. */
   #operations: readonly Operation[] | undefined;
+  /** The ranges that the function has scanned in its last failed attempt. */
+  #ranges: ReadonlyMap<string, KeyRange> | undefined;
   /** The reason that `enter` has last given. The function has not lost that key, so the reason does not keep the key hot. */
   #refusal: Why | undefined;
   /** What the function has written to the first key at which it has its turn. */
@@ -89,7 +93,9 @@ export class TurnTaking {
 
   /** Whether `enter` would refuse the function again. Its run would only take time from the function that has the turn. */
   get staysRefused(): boolean {
-    return this.isCrowdedOut && this.#refusal !== undefined && keysIn(this.#refusal).some((key) => this.#hot.has(key));
+    return (
+      this.isCrowdedOut && this.#refusal !== undefined && this.#lostBy(this.#refusal).some((key) => this.#hot.has(key))
+    );
   }
 
   /** Waits for a turn at a key before the first run, if others have lost it lately. */
@@ -100,12 +106,13 @@ export class TurnTaking {
 
   /**
    * Takes the turn at hot keys for a commit that only writes them. Resolves with the reason if its function has to run again: a key
-   * that it has read will have changed when the turn comes. Without hot keys there is nothing to wait for.
+   * or range that it has read will have changed when the turn comes. Without hot keys there is nothing to wait for.
    */
   enter(
     operations: readonly Operation[],
     checks: readonly Check[],
     patienceMs: number,
+    attempt?: { readonly reads: Wanted },
   ): Why | undefined | Promise<undefined> {
     this.#operations = operations;
     if (this.#held || this.#failure === "no-turns" || this.#hot.isEmpty) return undefined;
@@ -113,6 +120,9 @@ export class TurnTaking {
     // No reason names a hidden key, so a retry could not wait for its turn there. It would be refused until the key has cooled.
     const read = checks.find((check) => isHot(check) && !isHiddenKey(subjectOf(check) ?? ""));
     this.#refusal = read && { code: "conflict", ...shownSubject(subjectOf(read)) };
+    if (attempt && checks.some((check) => "range" in check))
+      for (const [name, range] of rangesByName(attempt.reads.scans))
+        if (this.#hot.has(name)) this.#refusal ??= { code: "conflict", range: shownRange(range) };
     if (this.#refusal) return this.#refusal;
     const writes = operations.filter(isHot);
     if (writes.length === 0 || this.#failure) return undefined;
@@ -131,7 +141,9 @@ export class TurnTaking {
       const result = await commit();
       if (result.outcome !== "aborted" || result.why.code !== "conflict") return result;
       const [keys, pause] = [keysIn(result.why), retryBackoffMs(tries)];
-      if (checks.some((check) => isAbout(check, result.why)) || pause >= patienceMs()) return result;
+      const isLost = (check: Check): boolean =>
+        isAbout(check, result.why) || ("range" in check && keys.some((key) => isWithin(key, coreRange(check.range))));
+      if (checks.some(isLost) || pause >= patienceMs()) return result;
       // When its turn does not come, there is still time to try without.
       if (!this.#hasTurn()) await this.#waitFor(keys, pause, patienceMs() / 2, false);
       else await sleep(this.#hasTurn(keys) ? tries : pause);
@@ -140,28 +152,35 @@ export class TurnTaking {
   }
 
   /**
-   * Waits until the function may run again: for its turn, or for this time if there is none to wait for. `read` are the keys
-   * that it has read: its commit checks them.
+   * Waits until the function may run again: for its turn, or for this time if there is none to wait for. `keys` and `scans`
+   * are what it has read: its commit checks them.
    */
-  async wait(why: Why, read: readonly string[], pause: number, patienceMs: number): Promise<void> {
+  async wait(
+    why: Why,
+    keys: readonly string[],
+    pause: number,
+    patienceMs: number,
+    scans: Wanted["scans"] = [],
+  ): Promise<void> {
     this.commit?.note(why);
-    const [key] = keysIn(why);
-    if (key === undefined) return void (await sleep(pause));
+    this.#ranges = rangesByName(scans);
+    const [read, lost] = [[...keys, ...this.#ranges.keys()], this.#lostBy(why)];
+    if (lost.length === 0) return void (await sleep(pause));
     if (this.#areLocal && !this.#lock) await sleep(pause);
-    if (why !== this.#refusal) this.#hot.add(key);
+    if (why !== this.#refusal) for (const key of lost) this.#hot.add(key);
     // Without a turn, its next commit waits in line for what it only writes: the function need not hold that while it runs.
-    const wanted = (this.#held ? [...read, key] : read).filter((one) => this.#hot.has(one));
+    const wanted = (this.#held ? [...new Set([...read, ...lost])] : read).filter((one) => this.#hot.has(one));
     const shares = this.#held?.shares ?? [];
     const writesShared = this.#onlyRead(shares).length < shares.length;
     // It keeps the turn that it has: one came in between that takes none.
     if (!this.#hasTurn(wanted) || writesShared) await this.#waitFor(wanted, pause, patienceMs, read.length > 0);
   }
 
-  /** Adds hot keys to its turn before the function reads them: else it would learn of them one by one, and run again for each. */
-  widen(keys: readonly Key[]): void {
+  /** Adds hot keys and ranges to its turn before the function reads them: else it would learn of them one by one, and run again for each. */
+  widen({ keys = [], scans = [] }: SnapshotQuery): void {
     const held = this.#held;
     if (!held || !this.#hasTurn()) return;
-    for (const key of keys.map(coreKey)) {
+    for (const key of [...keys.map(coreKey), ...rangesByName(scans).keys()]) {
       if (!this.#hot.has(key) || held.keys.includes(key)) continue;
       held.keys.push(key);
       void this.#turns?.reserve(held.ticket, key).catch(() => undefined);
@@ -239,10 +258,20 @@ export class TurnTaking {
     return keys.every((key) => held.keys.includes(key));
   }
 
-  /** Returns the keys that the function does not write. Until it has tried to commit, it may write all of them. */
+  /** The key that a reason names, and the scanned ranges that contain the key or the page that it names. */
+  #lostBy(why: Why): string[] {
+    const keys = keysIn(why);
+    const place = why.range ? (coreRange(why.range).start ?? FIRST_KEY) : keys[0];
+    const ranges = [...(this.#ranges ?? [])].filter(([, range]) => place !== undefined && isWithin(place, range));
+    return [...keys, ...ranges.map(([name]) => name)];
+  }
+
+  /** Returns the keys and ranges that the function does not write. Until it has tried to commit, it may write all of them. */
   #onlyRead(keys: readonly string[]): string[] {
     if (!this.#operations) return [];
     const written = new Set(this.#operations.map(subjectOf));
+    for (const [name, range] of this.#ranges ?? [])
+      if (this.#operations.some((operation) => isWithin(subjectOf(operation) ?? "", range))) written.add(name);
     return keys.filter((key) => !written.has(key));
   }
 
@@ -308,6 +337,15 @@ function requestsFor(turns: Turns): Admission {
 /** Such turns do not pass on what a function has written, because another process may have overwritten it. */
 function withoutValues(service: TurnService): Turns {
   return { take: service.take.bind(service), reserve: service.reserve.bind(service), end: (id) => service.end(id) };
+}
+
+/**
+ * A range has its turns under a name, as if it were a key. The name has the bounds of the scan, because those of a page move with each
+ * commit. Hidden ranges, such as those of jobs, have no turns.
+ */
+function rangesByName(scans: readonly Range[]): Map<string, KeyRange> {
+  const ranges = scans.map(coreRange).filter(({ start = "" }) => !isHiddenKey(start));
+  return new Map(ranges.map((range) => [`range ${JSON.stringify([range.start, range.end])}`, range]));
 }
 
 /** The key that was lost to another transaction, if it is known. */
