@@ -158,13 +158,16 @@ function* byId(
   if (change.kind === "withdraw") return [yield* withdrawing(sql, change)];
   const { kind, queue, id, onChange } = change;
   const isDelayed = q`reserved = ${OWNER} and state = 'waiting' and due_at > ${sql.now}`;
-  const found = yield [
-    q`select ${columns(flag(isDelayed))} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE} ${sql.forUpdate}`,
-  ];
-  if (found.length === 0 && hasKeyIds() && (yield* wouldMiss(sql, change))) {
-    migrate();
-    const detail = `${nameOf(change)} is still stored as keys, and moves to the job table when no worker is running it`;
-    throw new AyesError("conflict", detail, { next: "try again when its attempt has ended" });
+  const locking = q`select ${columns(flag(isDelayed))} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE} ${sql.forUpdate}`;
+  let found = yield [locking];
+  if (found.length === 0 && hasKeyIds()) {
+    if (yield* wouldMiss(sql, change)) {
+      migrate();
+      const detail = `${nameOf(change)} is still stored as keys, and moves to the job table when no worker is running it`;
+      throw new AyesError("conflict", detail, { next: "try again when its attempt has ended" });
+    }
+    // The job may have moved from the keys to the table between the two reads.
+    found = yield [locking];
   }
   const expected = change.kind === "cancel" ? change.expected : undefined;
   if (expected && (yield* lockingUnchanged(sql, [expected])).length === 0) {
