@@ -43,7 +43,13 @@ export function honoForSandboxes(): Plugin {
         resolveId: (id) => (id === "entry" ? id : undefined),
         load: (id) => (id === "entry" ? source : undefined),
       };
-      const output = { file: join(dir, HONO_COPY), format: "cjs", codeSplitting: false, comments: false } as const;
+      const output = {
+        file: join(dir, HONO_COPY),
+        format: "cjs",
+        codeSplitting: false,
+        minify: true,
+        comments: false,
+      } as const;
       await build({
         input: "entry",
         platform: "node",
