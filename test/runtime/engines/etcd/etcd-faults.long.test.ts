@@ -76,6 +76,10 @@ t.test("members die and hang", { skip: NO_ETCD }, async (t) => {
     seen += 1;
     if (value.changes[0]?.value !== seen) t.fail(`the watch says ${value.changes[0]?.value} after ${seen - 1}`);
   }
+  // The watch may have lost its stream with a member, and must open a new one before its position is compacted.
+  await shop.put("led", "off");
+  t.match((await watch.next()).value, { changes: [{ value: "off" }] });
+  await shop.put("later", 1);
   const { revision } = await server.client().transact({ do: [{ get: "scope" }] });
   await server.client().gateway.ask("/v3/kv/compaction", { revision: String(revision) }, { isRepeatable: true });
   await shop.put("led", "on");
