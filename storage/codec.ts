@@ -1,7 +1,7 @@
 /** Encodes rows, with a checksum over what a row says and where it stands, so that a stray byte is noticed. */
 
 import zlib from "node:zlib";
-import { Packr } from "msgpackr";
+import { Packr, RESET_BUFFER_MODE } from "msgpackr";
 import { isCount, isText, listOf, type Shape } from "../actors/data/shape.js";
 import { Broken } from "../actors/protocol.js";
 import type { LogRecord } from "../actors/record.js";
@@ -21,7 +21,8 @@ const changeRows = new Packing();
 const frames = new Packing();
 
 export function encodeRecords(place: string, records: readonly LogRecord[]): Buffer {
-  return seal(place, packr.pack(records));
+  // `seal` makes a copy, so the library can use its buffer again. Otherwise it would fill one new buffer after the other.
+  return seal(place, packr.pack(records, RESET_BUFFER_MODE));
 }
 
 /** Undefined when the bytes are not what was written at this place, or no records that this version knows. */
@@ -90,7 +91,7 @@ export function encodeChanges(number: number, parts: readonly Part[]): Encoded {
   const { low, high, count } = spanOf(parts.filter(({ position }) => position > 0));
   const packing = changeRows;
   const rows: RowSlice[] = [];
-  packing.start();
+  packing.start(valueBytesOf(parts));
   packing.skip(CHECKSUM_BYTES);
   packing.list(4);
   for (const figure of [low, high, count]) packing.number(figure);
@@ -111,6 +112,12 @@ export function encodeChanges(number: number, parts: readonly Part[]): Encoded {
   const bytes = sealed(String(number), packing.row);
   for (const row of rows) if (row.begin > 0) row.bytes = bytes;
   return { row: { number, low, high, count, bytes: bytes.length }, sealed: bytes, rows };
+}
+
+function valueBytesOf(parts: readonly Part[]): number {
+  let bytes = 0;
+  for (const { writes } of parts) for (const { value } of writes) bytes += value?.length ?? 0;
+  return bytes;
 }
 
 /** Its bytes are known when the row of changes is whole. */

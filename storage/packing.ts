@@ -17,9 +17,10 @@ export class Packing {
   #begin = 0;
   #end = 0;
 
-  /** Begins a row. An error can have left a part of another one. */
-  start(): void {
+  /** Begins a row. An error can have left a part of another one. A large row that names `leastBytes` gets a piece of its size. */
+  start(leastBytes = 0): void {
     this.#begin = this.#end;
+    if (leastBytes > PIECE_BYTES) this.#moveTo(leastBytes + PIECE_BYTES);
   }
 
   get row(): Buffer {
@@ -142,12 +143,12 @@ export class Packing {
   }
 
   #reserve(count: number): void {
-    if (this.#end + count > this.#bytes.length) this.#grow(count);
+    if (this.#end + count > this.#bytes.length) this.#moveTo(Math.max(PIECE_BYTES, 2 * (this.length + count)));
   }
 
   /** Goes on in a new piece, with what there is of the row. */
-  #grow(count: number): void {
-    const piece = Buffer.allocUnsafeSlow(Math.max(PIECE_BYTES, 2 * (this.length + count)));
+  #moveTo(pieceBytes: number): void {
+    const piece = Buffer.allocUnsafeSlow(pieceBytes);
     this.#end = this.#bytes.copy(piece, 0, this.#begin, this.#end);
     this.#begin = 0;
     this.#bytes = piece;

@@ -22,17 +22,20 @@ export type Request<T> = {
   refuse(): Promise<T>;
   /** Whether this answer shows that the request has been carried out. */
   isServed(answer: T): boolean;
+  /** How many slots the request takes. The default is 1. It is sent as soon as one slot is free, so it can take more than there are. */
+  slots?: number;
 };
 
 type Slot = { leave(isServed: boolean): void };
-type Waiting = { deadline: Deadline; resolve(slot: Slot | undefined): void };
+type Waiting = { deadline: Deadline; slots: number; resolve(slot: Slot | undefined): void };
 
 export class Admission {
   readonly #slots: number;
   readonly #slotMs: Millis;
   readonly #maxRequests: number;
   /** When each request that has a slot was admitted, by its number, oldest first. */
-  readonly #admitted = new Map<number, Millis>();
+  readonly #admitted = new Map<number, { admittedAt: Millis; slots: number }>();
+  #taken = 0;
   #waiting: Waiting[] = [];
   #isClosed = false;
   #count = 0;
@@ -52,8 +55,8 @@ export class Admission {
   }
 
   /** Sends requests in their order, and synchronously while there is room. */
-  async run<T>(deadline: Deadline, { send, refuse, isServed }: Request<T>): Promise<T> {
-    const entering = this.#enter(deadline);
+  async run<T>(deadline: Deadline, { send, refuse, isServed, slots = 1 }: Request<T>): Promise<T> {
+    const entering = this.#enter(deadline, slots);
     const slot = entering instanceof Promise ? await entering : entering;
     if (!slot || this.#isClosed) return refuse();
     try {
@@ -66,11 +69,11 @@ export class Admission {
     }
   }
 
-  #enter(deadline: Deadline): Slot | undefined | Promise<Slot | undefined> {
+  #enter(deadline: Deadline, slots: number): Slot | undefined | Promise<Slot | undefined> {
     if (this.size >= this.#maxRequests) return undefined;
-    if (this.#waiting.length === 0 && this.#admitted.size < this.#slots) return this.#admit();
+    if (this.#waiting.length === 0 && this.#taken < this.#slots) return this.#admit(slots);
     this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS);
-    return new Promise((resolve) => this.#waiting.push({ deadline, resolve }));
+    return new Promise((resolve) => this.#waiting.push({ deadline, slots, resolve }));
   }
 
   /** Refuses the requests that wait. */
@@ -80,30 +83,38 @@ export class Admission {
     this.#admitNext();
   }
 
-  #admit(): Slot {
+  #admit(slots: number): Slot {
     const [number, admittedAt] = [++this.#count, performance.now()];
-    this.#admitted.set(number, admittedAt);
+    this.#admitted.set(number, { admittedAt, slots });
+    this.#taken += slots;
     this.#inProgress += 1;
     const leave = (isServed: boolean): void => {
       this.#inProgress -= 1;
       this.#service.note(performance.now() - admittedAt);
-      if (this.#admitted.delete(number) && isServed) this.#freeSlots((earlier) => earlier < number);
+      if (this.#free(number, slots) && isServed) this.#freeSlots((earlier) => earlier < number);
       if (this.#sweeper) this.#admitNext();
     };
     return { leave };
   }
 
+  /** Returns false if the request has lost its slots earlier. */
+  #free(number: number, slots: number): boolean {
+    const hasSlots = this.#admitted.delete(number);
+    if (hasSlots) this.#taken -= slots;
+    return hasSlots;
+  }
+
   #freeSlots(isOver: (number: number, admittedAt: Millis) => boolean): void {
-    for (const [number, admittedAt] of this.#admitted) {
+    for (const [number, { admittedAt, slots }] of this.#admitted) {
       if (!isOver(number, admittedAt)) return;
-      this.#admitted.delete(number);
+      this.#free(number, slots);
     }
   }
 
   #admitNext(): void {
-    while (this.#waiting.length > 0 && this.#admitted.size < this.#slots) {
+    while (this.#waiting.length > 0 && this.#taken < this.#slots) {
       const next = this.#waiting.shift() as Waiting;
-      next.resolve(this.#isTooLate(next) ? undefined : this.#admit());
+      next.resolve(this.#isTooLate(next) ? undefined : this.#admit(next.slots));
     }
     if (this.#waiting.length > 0) return;
     clearInterval(this.#sweeper);

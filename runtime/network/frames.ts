@@ -35,6 +35,11 @@ export class FrameReader {
     return this.#begun.length;
   }
 
+  /** The whole length of that frame, or of its header while the header is incomplete. */
+  get expected(): number {
+    return this.pending + this.#missing();
+  }
+
   /** Returns the payloads that this chunk completes. Throws on a frame that is too long, damaged or not plain msgpack. */
   *push(chunk: Buffer): Iterable<unknown> {
     let rest = chunk;

@@ -8,7 +8,7 @@ import type { LogRecord } from "../../actors/record.js";
 import type { ChangeQuery, ChangesFound, Entry, Key, KeyRange, Reach, Stored } from "../../actors/transaction.js";
 import { encodeFrame, type Frame, openedRow } from "../codec.js";
 import { checkProgress, FORMAT, MarkWriter, type Progress, readMark, UNBEGUN } from "../guard.js";
-import { FolderJournal } from "../journal.js";
+import { CAPACITY, FolderJournal } from "../journal.js";
 import { recover } from "../journal-recovery.js";
 import type { Batch, Storage, StorageStats } from "../storage.js";
 import { ChangeTable, type Encoded, type Turnover } from "./change-table.js";
@@ -228,6 +228,10 @@ export class LmdbStorage implements Storage {
     const changes: Frame["changes"] = row ? [...this.#taken.changes, [row.number, sealed]] : this.#taken.changes;
     this.#isCommitting = true;
     const log = this.#append(records);
+    let bytes = this.#changes.takenBytes + sealed.length;
+    for (const logRow of log.values()) bytes += logRow?.length ?? 0;
+    // Such a frame cannot fit, so encoding would copy its rows in vain.
+    if (bytes > CAPACITY) return false;
     const isWritten = guarded(this.#folder, "a commit failed", () =>
       this.#journal.append(encodeFrame({ reach, log, changes })),
     );

@@ -280,7 +280,7 @@ export class Assembly {
       heading: () => headingOf(shape, settings),
       always: trace,
       whole: journal,
-      unfinished: () => this.#gate.admission.size,
+      unfinished: () => this.#gate.unfinished,
       listen: (filter) => this.supervisor.listen(filter),
       records: (node, txn) => this.inspection.records(node, txn),
     });
@@ -397,7 +397,7 @@ export class Assembly {
     this.turns.close();
     this.validators.ballots.close();
     if (this.faults.none && !this.stepping.isOn) await drain(this, DRAIN_WITHIN_MS);
-    this.#gate.admission.close();
+    this.#gate.close();
     this.router.close();
     this.sharing.close();
     this.metrics.close();

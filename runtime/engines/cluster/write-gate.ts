@@ -13,6 +13,8 @@ import { Admission } from "../../async/admission.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { poll } from "../../async/polling.js";
 import { notBegun } from "../../encoding/results.js";
+import { MIB, shareOfMemory } from "../../support/machine-memory.js";
+import { bytesOfEntries } from "../../validation/transaction-size.js";
 import { inSendOrder } from "../first-sends.js";
 import type { Commits } from "./commit/commits.js";
 import { JointCommits } from "./commit/joint-commits.js";
@@ -26,6 +28,10 @@ import type { BallotBox } from "./validators/ballot-box.js";
 
 /** As many transactions as a node takes in one turn. */
 const WRITE_SLOTS = 512;
+/** The large writes that the nodes work on, counted once for each replica. A replica makes about six copies of each byte. */
+const LARGE_WRITES_BYTES = shareOfMemory(1 / 64, 6, 256) * MIB;
+/** The slots alone bound the memory of writes up to this size, which therefore never wait behind a larger write. */
+const SMALL_WRITE_BYTES = 8 * 1024;
 
 export type WriteGateOptions = {
   router: Router;
@@ -41,7 +47,8 @@ export type WriteGateOptions = {
 };
 
 export class WriteGate implements RouterListener {
-  readonly admission = new Admission(WRITE_SLOTS);
+  readonly #admission = new Admission(WRITE_SLOTS);
+  readonly #largeWrites = new Admission(LARGE_WRITES_BYTES);
   readonly #options: WriteGateOptions;
   readonly #additions: AdditionLine<Write>;
   /** The transactions whose votes were requested in advance, and whose commit has not been requested yet. */
@@ -100,13 +107,34 @@ export class WriteGate implements RouterListener {
 
       // 6. The nodes have room. A transaction with databases skips this wait: it holds locks there, and their pools limit its kind.
       if (hasVotes || asksFor === "votes" || write.decider !== undefined) return await this.#send(write);
-      const refuse = (): Promise<Result> => notBegun(txn, { code: "overloaded" });
-      return await this.admission.run(deadline, { send: () => this.#send(write), refuse, isServed });
+      return await this.#sendWhenRoom(write);
     } finally {
       if (asksFor === "votes") this.#voted.delete(txn);
       if (isInside) barrier.leave();
       if (ticket !== undefined) void turns.end(ticket);
     }
+  }
+
+  #sendWhenRoom(write: Write): Promise<Result> {
+    const { txn, deadline, operations, checks } = write;
+    const refuse = (): Promise<Result> => notBegun(txn, { code: "overloaded" });
+    const send = (): Promise<Result> =>
+      this.#admission.run(deadline, { send: () => this.#send(write), refuse, isServed });
+    const bytes = bytesOfEntries(operations) + bytesOfEntries(checks);
+    if (bytes <= SMALL_WRITE_BYTES) return send();
+    const slots = bytes * this.#options.router.members.replicas.length;
+    return this.#largeWrites.run(deadline, { send, refuse, isServed, slots });
+  }
+
+  /** At least this many writes wait for room or are at the nodes. A large write can be in both counts. */
+  get unfinished(): number {
+    return Math.max(this.#largeWrites.size, this.#admission.size);
+  }
+
+  /** Refuses the writes that wait for room. */
+  close(): void {
+    this.#largeWrites.close();
+    this.#admission.close();
   }
 
   async #send(write: Write): Promise<Result> {

@@ -6,6 +6,7 @@
 import type { Duplex } from "node:stream";
 import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
+import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import { poll } from "../../async/polling.js";
 import { CHUNK_BYTES } from "../../encoding/file-contents.js";
@@ -37,7 +38,8 @@ import { ConnectionResources } from "./connection-resources.js";
 import { errorForClient } from "./incidents.js";
 import { patienceOf } from "./protocol/connection-limits.js";
 import { heapBytesOf } from "./protocol/costly-json.js";
-import { MEMORY_BYTES, REQUEST_BYTES, requireRoomToAnswer, Share } from "./protocol/memory.js";
+import { type IntakeTurn, takeIntakeTurn } from "./protocol/intake.js";
+import { HEAVY_BYTES, MEMORY_BYTES, REQUEST_BYTES, requireRoomToAnswer, Share } from "./protocol/memory.js";
 import { ServedJobs } from "./served-jobs.js";
 
 /** Calls under way that one connection may have; more are refused at once. */
@@ -74,6 +76,9 @@ export class ServedLink {
   #cost = 0;
   /** Closes the connection when a frame does not end in time. */
   #late: NodeJS.Timeout | undefined;
+  /** The turn of a large frame that has begun to arrive. Nothing is read while the frame waits for it. */
+  #turn: IntakeTurn | undefined;
+  #awaitsTurn = false;
   #finishing = false;
   #isSupported = true;
 
@@ -125,6 +130,7 @@ export class ServedLink {
   #leave(): void {
     this.#sends.close();
     clearTimeout(this.#late);
+    this.#turn?.end();
     this.#socket.removeAllListeners("data");
     this.#share.hold(this.#bytes);
     this.#jobs.leave();
@@ -136,8 +142,11 @@ export class ServedLink {
       for (const batch of this.#reader.push(chunk)) {
         this.#late = void clearTimeout(this.#late);
         if (!Array.isArray(batch) || !batch.every(isCall)) throw new Error("a frame is no batch of calls");
-        for (const call of batch) this.#accept(call);
+        const calls = batch.map((call) => this.#accept(call));
+        if (this.#turn) void Promise.all(calls).then(this.#turn.end);
+        this.#turn = undefined;
       }
+      if (this.#reader.expected > HEAVY_BYTES) this.#turn ??= this.#takeTurn();
       // Only whole calls are refused one by one, so the beginning of one gets more room.
       this.#share.hold(this.#bytes, 2 * MEMORY_BYTES);
       if (this.#reader.pending > 0) this.#late ??= this.#awaitEnd();
@@ -146,6 +155,16 @@ export class ServedLink {
       this.#socket.destroy();
     }
     this.#regulate();
+  }
+
+  #takeTurn(): IntakeTurn {
+    const turn = takeIntakeTurn(this.#reader.expected, DEFAULT_DEADLINE_MS);
+    this.#awaitsTurn = true;
+    void turn.begun.then(() => {
+      this.#awaitsTurn = false;
+      this.#regulate();
+    });
+    return turn;
   }
 
   /** A frame that has begun must end in time, unless this end has stopped reading. */
@@ -157,7 +176,8 @@ export class ServedLink {
     return late.unref();
   }
 
-  #accept({ id, method, args }: { id: number; method: string; args: unknown[] }): void {
+  /** Resolves when the call has been answered. */
+  #accept({ id, method, args }: { id: number; method: string; args: unknown[] }): Promise<void> | void {
     // The farewell says that it was not begun.
     if (this.#finishing) return;
     if (this.#running.has(id)) throw new Error("two calls under way have one number");
@@ -178,7 +198,7 @@ export class ServedLink {
     const room = piece?.add(CHUNK_BYTES, () => this.#socket.destroyed);
     // Backups that wait for their turn must not keep the room that the running backups need.
     if (method === "readBackup") room?.then(() => piece?.end()).catch(() => undefined);
-    void (room ? room.then(() => this.#run(method, args)) : this.#run(method, args))
+    return (room ? room.then(() => this.#run(method, args)) : this.#run(method, args))
       .then(
         (ok): Reply => ({ id, ok }),
         (error: unknown): Reply => ({ id, error: errorForClient(error).why }),
@@ -246,7 +266,7 @@ export class ServedLink {
 
   /** Reads on only while the client reads its answers and its calls fit in memory. */
   #regulate(): void {
-    const full = this.#socket.writableLength > BACKLOG_BYTES || this.#held > HELD_BYTES;
+    const full = this.#awaitsTurn || this.#socket.writableLength > BACKLOG_BYTES || this.#held > HELD_BYTES;
     if (full !== this.#socket.isPaused()) full ? this.#socket.pause() : this.#socket.resume();
   }
 }

@@ -14,9 +14,12 @@ import { cutOff, invite, tooSlow } from "./body-stream.js";
 import { patienceOf } from "./connection-limits.js";
 import { heapBytesOf, requireParsable } from "./costly-json.js";
 import { Digests } from "./digests.js";
-import { REQUEST_BYTES, Share } from "./memory.js";
+import { takeIntakeTurn } from "./intake.js";
+import { HEAVY_BYTES, REQUEST_BYTES, Share } from "./memory.js";
 
 const KIB = 1024;
+/** How long a large body waits for its turn, well below the usual timeouts of proxies. */
+const LONGEST_WAIT_MS = 10_000;
 
 /** How long a body may be. */
 export const BODY_BYTES = {
@@ -66,11 +69,13 @@ function shareOf({ incoming, outgoing }: HttpBindings): Share {
 /** Reads the whole body. One that is declared too long is refused before any of it is read, another one as it arrives. */
 export async function readBody(bindings: HttpBindings, most: number): Promise<Buffer> {
   const { headers } = bindings.incoming;
-  const refusal = refusalOfForm(headers) ?? (Number(headers["content-length"] ?? 0) > most && tooLarge(most));
+  const length = Number(headers["content-length"] ?? 0);
+  const refusal = refusalOfForm(headers) ?? (length > most && tooLarge(most));
   if (refusal) {
     bindings.incoming.resume();
     throw refusal;
   }
+  if (length > HEAVY_BYTES) await awaitTurn(bindings, length);
   invite(bindings);
   const patienceMs = patienceOf(bindings.incoming.socket);
   const body = await withinOrThrow(patienceMs, gather(bindings, most), () => tooSlow(patienceMs));
@@ -78,6 +83,15 @@ export async function readBody(bindings: HttpBindings, most: number): Promise<Bu
   digests.update(body);
   digests.verify();
   return body;
+}
+
+async function awaitTurn({ incoming, outgoing }: HttpBindings, length: number): Promise<void> {
+  const turn = takeIntakeTurn(length, LONGEST_WAIT_MS);
+  outgoing.once("close", turn.end);
+  await turn.begun;
+  if (!incoming.destroyed) return;
+  turn.end();
+  throw cutOff();
 }
 
 /** Refuses a part of a body, which would replace the whole, and compressed bodies, in which a few bytes can stand for gigabytes. */

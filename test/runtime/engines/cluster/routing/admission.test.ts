@@ -9,7 +9,7 @@ import { open } from "../../../../fixture.js";
 import { type Test, t } from "../../../../tap.js";
 
 /** Each request ends when the test resolves its entry in `sent`, with whether it was served. */
-function burstOf(t: Test, count: number, slots: number) {
+function burstOf(t: Test, count: number, slots: number, slotsOfEach = 1) {
   const admission = new Admission(slots);
   t.teardown(() => admission.close());
   const sent = new Map<number, Deferred<boolean>>();
@@ -18,6 +18,7 @@ function burstOf(t: Test, count: number, slots: number) {
       send: () => sent.set(number, deferred<boolean>()).get(number)?.promise as Promise<boolean>,
       refuse: async () => "refused",
       isServed: (answer) => answer === true,
+      slots: slotsOfEach,
     }),
   );
   return { admission, sent, results };
@@ -32,6 +33,15 @@ t.test("requests are sent in their order, and one that has been overtaken keeps 
   sent.get(3)?.resolve(true);
   for (let tick = 0; tick < 10; tick += 1) await undefined;
   t.same([...sent.keys()], [0, 1, 2, 3, 4, 5, 6]);
+});
+
+t.test("a request can take several slots, and more than there are", async (t) => {
+  t.same([...burstOf(t, 3, 10, 50).sent.keys()], [0]);
+  const { sent } = burstOf(t, 10, 10, 4);
+  t.same([...sent.keys()], [0, 1, 2]);
+  sent.get(1)?.resolve(true);
+  for (let tick = 0; tick < 10; tick += 1) await undefined;
+  t.same([...sent.keys()], [0, 1, 2, 3, 4]);
 });
 
 t.test("requests that are stuck do not keep the others out", async (t) => {
