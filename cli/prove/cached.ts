@@ -8,12 +8,3 @@ export function once<T>(work: (number: number) => T): (number: number) => T {
     return known[number];
   };
 }
-
-/** Returns the value of a key. If the map has none, it first gets the result of `create`. */
-export function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, create: () => NoInfer<Value>): Value {
-  const known = map.get(key);
-  if (known !== undefined) return known;
-  const created = create();
-  map.set(key, created);
-  return created;
-}

@@ -12,9 +12,7 @@ export type Seen = { lines: JournalLine[]; lives: Life[] };
 export function tracesIn({ lines, lives }: Seen, nodes: readonly string[]): Trace[] {
   const stepsOf = new Map<string, JournalLine[]>();
   for (const [txn, part] of lines.flatMap((line) => [...splitByTransaction(line)])) {
-    const steps = stepsOf.get(txn) ?? [];
-    steps.push(cutLine(part));
-    stepsOf.set(txn, steps);
+    stepsOf.getOrInsert(txn, []).push(cutLine(part));
   }
   return [...stepsOf].map(([txn, steps]): Trace => {
     const [begins, ends] = [steps[0]?.at ?? 0, steps.at(-1)?.at ?? 0];

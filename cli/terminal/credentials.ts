@@ -123,8 +123,7 @@ const loaded = new Map<string, Loaded>();
 
 function followed(path: string, load: (path: string) => Loaded): Loaded {
   const key = `${load.name} ${path}`;
-  if (!loaded.has(key)) loaded.set(key, load(path));
-  return loaded.get(key) as Loaded;
+  return loaded.getOrInsertComputed(key, () => load(path));
 }
 
 const warn: Log = ({ level, says }) => {

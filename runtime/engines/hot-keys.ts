@@ -38,9 +38,7 @@ export class HotKeys {
 
   /** The memory of the program that takes these turns. */
   static of(turns: object): HotKeys {
-    const known = memories.get(turns) ?? new HotKeys();
-    memories.set(turns, known);
-    return known;
+    return memories.getOrInsertComputed(turns, () => new HotKeys());
   }
 
   /** Whether no key was ever lost. */

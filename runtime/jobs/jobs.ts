@@ -77,8 +77,7 @@ export class Jobs implements JobSink {
   /** Starts the loop that serves a queue of uploads, unless it runs already. It is closed after the workers, whose handlers may need it. */
   background<Loop extends Background>(queue: string, start: () => Loop): Loop {
     if (this.#isClosed) throw new AyesError("closed");
-    if (!this.#background.has(queue)) this.#background.set(queue, start());
-    return this.#background.get(queue) as Loop;
+    return this.#background.getOrInsertComputed(queue, start) as Loop;
   }
 
   close(deadlineMs: number | undefined, closeEngine: () => Promise<void>): Promise<void> {

@@ -90,8 +90,7 @@ const maintenance = new WeakMap<Jobs, QueueMap<SharedRuns<number>>>();
 /** Does the work of a worker's other loops, because the queue may have no other worker. Resolves with when that is due again. */
 function maintain(jobs: Jobs, { queue, onFailure }: Request): Promise<number> {
   const name = `${queue}${SEPARATOR}${onFailure ?? ""}`;
-  const all = maintenance.get(jobs) ?? new QueueMap<SharedRuns<number>>();
-  maintenance.set(jobs, all);
+  const all = maintenance.getOrInsertComputed(jobs, () => new QueueMap<SharedRuns<number>>());
   return all.of(name, () => new SharedRuns(() => rescueAndFire(jobs, queue, onFailure))).run();
 }
 

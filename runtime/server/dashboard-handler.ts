@@ -39,10 +39,9 @@ export function dashboardHandler(
   if (typeof readOnly !== "boolean") throw mustBe("readOnly", "true or false", readOnly);
   // The URL of a request is percent-encoded, so the base must be too.
   const prefix = new URL(base, "http://localhost").pathname.replace(/\/$/, "");
-  const ofStore = handlers.get(store) ?? new Map<string, DashboardHandler>();
+  const ofStore = handlers.getOrInsert(store, new Map());
   const name = `${readOnly} ${prefix}`;
-  const handler = ofStore.get(name) ?? loadedLater({ store, engine, readOnly }, prefix);
-  handlers.set(store, ofStore.set(name, handler));
+  const handler = ofStore.getOrInsertComputed(name, () => loadedLater({ store, engine, readOnly }, prefix));
   return async (request) => {
     const verdict: unknown = await authorize(request);
     if (verdict === true) return handler(request);

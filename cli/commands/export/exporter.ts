@@ -84,8 +84,7 @@ export class Exporter {
   *#file(path: string, row: FileRow): Iterable<object> {
     this.#counts.files += 1;
     if (row.chunks === undefined) yield { ...headOf(path, row), bytes: row.inline ?? "" };
-    else if (this.#waiting.has(row.digest)) this.#waiting.get(row.digest)?.push({ path, row });
-    else this.#waiting.set(row.digest, [{ path, row }]);
+    else this.#waiting.getOrInsert(row.digest, []).push({ path, row });
   }
 
   /** Its bytes are written once; other files of the same bytes are copies of the first. */

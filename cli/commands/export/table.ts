@@ -69,9 +69,7 @@ class Table {
     const fields = isPlain ? { [VALUE]: value } : (value as Fields);
     this.size += 1;
     for (const [name, field] of Object.entries(fields)) {
-      const column = this.#columns.get(name) ?? new Column(this.#isLocal);
-      column.add(field);
-      this.#columns.set(name, column);
+      this.#columns.getOrInsertComputed(name, () => new Column(this.#isLocal)).add(field);
     }
     this.#idFields ??= Object.keys(fields)
       .filter((name) => !/[{}]/.test(name + JSON.stringify(this.#prefix)) && !(name === KEY && this.#prefix === ""))

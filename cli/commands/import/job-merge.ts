@@ -149,9 +149,8 @@ export class JobMerge {
 
   #note({ subject, sentAt, isLasting }: JobLine): void {
     if (!subject) return;
-    const seen = this.#subjects.get(idOf(subject)) ?? { ...subject, position: this.#total, isLasting };
+    const seen = this.#subjects.getOrInsert(idOf(subject), { ...subject, position: this.#total, isLasting });
     seen.isLasting ||= isLasting;
-    this.#subjects.set(idOf(subject), seen);
     if (sentAt === undefined) return;
     const { first = sentAt, last = sentAt } = this.#sent.get(subject.queue) ?? {};
     this.#sent.set(subject.queue, { first: Math.min(first, sentAt), last: Math.max(last, sentAt) });

@@ -3,8 +3,6 @@
  * same nodes and at least the same letters.
  */
 
-import { entryOf } from "../cached.js";
-
 /** `nodes` stands for all of a state but its letters. Each text in `letters` is their bit set under one naming of the replicas. */
 export type Shape = { nodes: string; letters: readonly string[] };
 
@@ -18,7 +16,7 @@ export class Coverage {
   }
 
   note({ nodes, letters }: Shape): void {
-    const known = entryOf(this.#largest, nodes, () => []);
+    const known = this.#largest.getOrInsert(nodes, []);
     const kept = known.filter((other) => !letters.some((own) => isSubset(other, own)));
     this.#largest.set(nodes, [...kept, letters[0] ?? ""]);
   }

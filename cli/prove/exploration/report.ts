@@ -3,7 +3,6 @@
 import type { TxnId } from "../../../actors/transaction.js";
 import type { Trace } from "../../../runtime/api/cluster/tracing.js";
 import type { PlayedTrace } from "../../diagram/causality.js";
-import { entryOf } from "../cached.js";
 import type { Actor } from "./actor.js";
 import { explore, type Violation, type Watch, type Way } from "./breadth-first.js";
 import { Cluster, type Deed as ClusterDeed, type ClusterOptions, type ClusterState } from "./cluster.js";
@@ -201,7 +200,7 @@ class Blocking<Way> {
   }
 
   #count(reason: Reason): void {
-    entryOf(this.#reasons, JSON.stringify(reason), () => ({ ...reason, states: 0 })).states += 1;
+    this.#reasons.getOrInsertComputed(JSON.stringify(reason), () => ({ ...reason, states: 0 })).states += 1;
   }
 }
 

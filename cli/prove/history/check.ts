@@ -1,7 +1,6 @@
 /** Decides whether a recorded history is strictly serializable, and shows the smallest part of it that is not. */
 
 import { Problem } from "../../terminal/problem.js";
-import { entryOf } from "../cached.js";
 import { directAnomalies } from "./direct.js";
 import { expiredReads, withExpiries } from "./expiry.js";
 import type { HistoryEvent } from "./history.js";
@@ -47,7 +46,7 @@ export function components(operations: readonly Operation[]): Operation[][] {
   for (const operation of operations) {
     const [first] = touched(operation);
     if (first === undefined) continue;
-    entryOf(parts, rootOf(parents, first), () => []).push(operation);
+    parts.getOrInsert(rootOf(parents, first), []).push(operation);
   }
   return [...parts.values()];
 }

@@ -1,6 +1,5 @@
 /** Finds dependencies by what was read, after Adya (1999) and Kingsbury and Alvaro's Elle (2020). */
 
-import { entryOf } from "../cached.js";
 import type { Graph } from "./graph.js";
 import type { Key, Keys } from "./keys.js";
 import type { Operation } from "./operations.js";
@@ -30,7 +29,7 @@ export function addDependencies(graph: Graph, keys: Keys): { traced: TracedRead[
 
 function usersOf(nodes: readonly Operation[]): Map<string, Users> {
   const users = new Map<string, Users>();
-  const of = (key: string): Users => entryOf(users, key, () => ({ readers: [], writers: [] }));
+  const of = (key: string): Users => users.getOrInsertComputed(key, () => ({ readers: [], writers: [] }));
   for (const [node, { reads, writes }] of nodes.entries()) {
     for (const { key, value } of reads) of(key).readers.push({ node, value });
     for (const { key } of writes) of(key).writers.push(node);

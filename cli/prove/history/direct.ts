@@ -3,7 +3,6 @@
  * that disagree. A read that shows one is taken out of the operation, so that the rest can be judged without it.
  */
 
-import { entryOf } from "../cached.js";
 import type { Read } from "./effects.js";
 import type { Key, Keys } from "./keys.js";
 import type { Operation } from "./operations.js";
@@ -20,7 +19,7 @@ export function directAnomalies(operations: readonly Operation[], keys: Keys): A
     if (reader.contradicts !== undefined) anomalies.push(anomaly("internal", [reader]));
     for (const read of reader.reads) {
       const key = keys.get(read.key);
-      if (key?.list) entryOf(lists, key, () => []).push({ reader, read });
+      if (key?.list) lists.getOrInsert(key, []).push({ reader, read });
       else if (key) report(anomalies, { reader, read }, wrongValue(key, read.value, reader));
     }
   }

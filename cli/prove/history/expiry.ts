@@ -4,7 +4,6 @@
  */
 
 import { partitionPoint } from "../../../actors/collections/partition-point.js";
-import { entryOf } from "../cached.js";
 import type { HistoryEvent } from "./history.js";
 import type { Keys } from "./keys.js";
 import type { Operation } from "./operations.js";
@@ -21,7 +20,7 @@ const ROUNDING_MS = 2;
 export function withExpiries(operations: readonly Operation[], events: readonly HistoryEvent[]): Operation[] {
   const writers = new Map<string, Operation[]>();
   for (const operation of operations)
-    for (const { key } of operation.writes) entryOf(writers, key, () => []).push(operation);
+    for (const { key } of operation.writes) writers.getOrInsert(key, []).push(operation);
   const expiries = operations.flatMap((put): Operation[] => {
     const key = put.writes[0]?.key;
     if (put.ttlMs === undefined || put.outcome === "fail" || key === undefined) return [];

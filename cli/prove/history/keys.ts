@@ -1,6 +1,5 @@
 /** Collects the facts of a history about each key: the writers of each value, and the order in which a list grew. */
 
-import { entryOf } from "../cached.js";
 import type { Operation } from "./operations.js";
 import { ABSENT, type Token } from "./token.js";
 
@@ -35,7 +34,7 @@ export function keysOf(operations: readonly Operation[]): Keys {
 }
 
 function keyOf(keys: Keys, name: string, list: boolean): Key {
-  return entryOf(keys, name, () => ({
+  return keys.getOrInsertComputed(name, () => ({
     name,
     list,
     writers: new Map(),
@@ -49,7 +48,7 @@ function keyOf(keys: Keys, name: string, list: boolean): Key {
 function note(key: Key, value: Token, operation: Operation, stays: boolean): void {
   if (operation.outcome === "fail") key.failed.set(value, operation);
   else if (!stays) key.passing.set(value, operation);
-  else entryOf(key.writers, value, () => []).push(operation);
+  else key.writers.getOrInsert(value, []).push(operation);
 }
 
 /** Whether every value that was read has one writer, so that dependencies follow from the reads alone. */
@@ -67,7 +66,8 @@ export function isTraceable(key: Key, readValues: Iterable<Token>): boolean {
  */
 export function withoutUnseen(operations: readonly Operation[], keys: Keys): Operation[] {
   const seen = new Map<string, Set<Token>>();
-  for (const { key, value } of operations.flatMap(({ reads }) => reads)) entryOf(seen, key, () => new Set()).add(value);
+  for (const { key, value } of operations.flatMap(({ reads }) => reads))
+    seen.getOrInsertComputed(key, () => new Set()).add(value);
   for (const { list, name, order } of keys.values()) if (list) seen.set(name, new Set(order));
   const kept = operations.filter(({ outcome, writes }) => {
     if (outcome !== "info") return outcome === "ok";

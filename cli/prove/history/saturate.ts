@@ -5,7 +5,6 @@
  */
 
 import { partitionPoint } from "../../../actors/collections/partition-point.js";
-import { entryOf } from "../cached.js";
 import type { TracedRead } from "./dependencies.js";
 import type { Dependency, Graph } from "./graph.js";
 import { topologicalOrder } from "./order.js";
@@ -63,7 +62,7 @@ class Chains {
     const lines = new Map<number, Line>();
     for (const node of nodes) {
       const chain = this.of[node] ?? 0;
-      entryOf(lines, chain, () => ({ chain, nodes: [] })).nodes.push(node);
+      lines.getOrInsertComputed(chain, () => ({ chain, nodes: [] })).nodes.push(node);
     }
     return [...lines.values()];
   }

@@ -4,7 +4,6 @@
  * effect no earlier than it must: when it, or one that depends on it, ends.
  */
 
-import { entryOf } from "../cached.js";
 import type { Keys } from "./keys.js";
 import { type Action, applied, Model, type State } from "./model.js";
 import type { Operation } from "./operations.js";
@@ -62,7 +61,7 @@ class Search {
   begin(action: Action): undefined {
     if (action.operation.ended === Infinity) {
       const effect = this.#onlyIfRead ? (action.sets[0]?.value ?? ABSENT) : effectOf(action);
-      entryOf(this.#optional, effect, () => []).push({ action, bit: 1n << BigInt(this.#optionals++) });
+      this.#optional.getOrInsert(effect, []).push({ action, bit: 1n << BigInt(this.#optionals++) });
       return;
     }
     const bit = this.#freeBits.pop() ?? 1n << BigInt(this.#bits++);

@@ -167,9 +167,7 @@ export class SimulatedCluster {
   /** Where nodes forget, a planned ULID gets the time of its first use, as a real one has. Otherwise most would be refused as old. */
   idFor(planned: TxnId): TxnId {
     if (!this.#forgets || !planned.startsWith(TIMELESS)) return planned;
-    const txn = this.#ids.get(planned) ?? planned.replace(TIMELESS, beginningAt(this.agenda.now));
-    this.#ids.set(planned, txn);
-    return txn;
+    return this.#ids.getOrInsertComputed(planned, () => planned.replace(TIMELESS, beginningAt(this.agenda.now)));
   }
 
   plannedIdOf(txn: TxnId): TxnId {
@@ -179,8 +177,7 @@ export class SimulatedCluster {
 
   /** The actor of a node, which is made if the node has never been a member. */
   actorFor(node: NodeId): Actor {
-    if (!this.#actors.has(node)) this.#actors.set(node, new Actor(node, this.#members, this.#around));
-    return this.actor(node);
+    return this.#actors.getOrInsertComputed(node, () => new Actor(node, this.#members, this.#around));
   }
 
   get #members(): Members {

@@ -84,8 +84,7 @@ export class Restore {
 
   durable(node: NodeId, records: readonly LogRecord[]): void {
     if (this.#node === undefined) return;
-    const outcomes = this.#outcomes.get(node) ?? new Map<TxnId, Outcome>();
-    this.#outcomes.set(node, outcomes);
+    const outcomes = this.#outcomes.getOrInsertComputed(node, () => new Map<TxnId, Outcome>());
     for (const record of records) {
       if (isEnd(record)) outcomes.set(record.txn, record.outcome);
       this.#noteForgotten(node, record);

@@ -32,8 +32,7 @@ export class SimulatedStore {
 
   /** STORE4. A row goes when all know of the commit. */
   #count(txn: TxnId, source: Address): void {
-    const known = (this.#known.get(txn) ?? new Set()).add(source);
-    this.#known.set(txn, known);
+    const known = this.#known.getOrInsert(txn, new Set()).add(source);
     if (this.#rows.get(txn)?.outcome === "committed" && known.size > this.#replicas.length) this.#rows.delete(txn);
   }
 }

@@ -65,11 +65,7 @@ function logText(view: View, { records, context }: LogReply): Shown {
   const remark = remarks.length > 0 && { remark: paint(view, "dim", remarks.join("\n")) };
   if (records.length === 0) return { ...remark };
   if (!view.terminal) return { result: records.map((record) => jsonLine(record)).join("\n") };
-  const byTransaction = new Map<unknown, LogRecord[]>();
-  for (const record of records as LogRecord[]) {
-    const subject = "txn" in record ? record.txn : record;
-    byTransaction.set(subject, [...(byTransaction.get(subject) ?? []), record]);
-  }
+  const byTransaction = Map.groupBy(records as LogRecord[], (record) => ("txn" in record ? record.txn : record));
   const entries = [...byTransaction].map(([txn, own]) =>
     typeof txn === "string" ? entryOf(txn, own, context?.stories.get(txn)) : entryOf("-", own),
   );

@@ -188,8 +188,7 @@ function momentAfter(before: Moment, events: readonly EtcdEvent[]): Moment {
 
 /** An event for each revision that has changed keys with the prefix. `mark`: the one that stood before. */
 function eventsIn(events: readonly EtcdEvent[], prefix: string, scope: string, mark: string): WatchEvent[] {
-  const revisions = new Map<number, EtcdEvent[]>();
-  for (const event of events) revisions.set(event.changed, [...(revisions.get(event.changed) ?? []), event]);
+  const revisions = Map.groupBy(events, ({ changed }) => changed);
   let moment = { revision: 0, mark };
   return [...revisions].flatMap(([revision, some]) => {
     moment = momentAfter(moment, some);

@@ -69,8 +69,7 @@ export class SharedLeases {
       this.#grantedAt = now;
     }
     const rounded = (Math.ceil(seconds / SHARED_S) + 1) * SHARED_S;
-    const lease = this.#leases.get(rounded) ?? grantLease(this.#etcd, rounded);
-    this.#leases.set(rounded, lease);
+    const lease = this.#leases.getOrInsertComputed(rounded, () => grantLease(this.#etcd, rounded));
     lease.catch(() => this.#leases.delete(rounded));
     return lease;
   }

@@ -65,9 +65,7 @@ export class Steps {
   /** A lease that ends when the key has expired, not before. */
   #leaseUntil(expiresAt: number, leases: Map<number, Promise<string>>): Promise<string> {
     const seconds = Math.max(1, Math.ceil((expiresAt - Date.now()) / 1000));
-    const lease = leases.get(expiresAt) ?? grantLease(this.#etcd, seconds);
-    leases.set(expiresAt, lease);
-    return lease;
+    return leases.getOrInsertComputed(expiresAt, () => grantLease(this.#etcd, seconds));
   }
 }
 

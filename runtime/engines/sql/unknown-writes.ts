@@ -19,9 +19,7 @@ export class UnknownWrites {
   }
 
   add(id: string, attempt: string, fingerprint: string | undefined): void {
-    const write = this.#writes.get(id) ?? { attempts: [], fingerprint };
-    write.attempts.push(attempt);
-    this.#writes.set(id, write);
+    this.#writes.getOrInsert(id, { attempts: [], fingerprint }).attempts.push(attempt);
     if (this.#writes.size > MAX_WRITES)
       for (const old of [...this.#writes].slice(0, MAX_WRITES / 10)) this.#drop(...old);
   }

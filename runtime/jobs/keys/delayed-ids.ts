@@ -32,15 +32,13 @@ export async function mayBeDelayed(
 ): Promise<boolean> {
   if (!keys.isCluster) return true;
   const cluster = keys as ClusterKeys;
-  const queues = remembered.get(cluster) ?? new Map<string, DelayedIds>();
-  remembered.set(cluster, queues);
+  const queues = remembered.getOrInsertComputed(cluster, () => new Map<string, DelayedIds>());
   const prefix = allOf("waiting", queue, "then");
   if (!queues.has(queue)) {
     const [page] = (await keys.snapshot({ scans: [{ prefix, limit: MIN_BACKLOG, values: false }] })).pages;
     if (!page?.next) return page?.entries.some(({ key }) => idIn(key) === id) ?? false;
   }
-  const ids = queues.get(queue) ?? new DelayedIds(cluster, prefix, () => queues.delete(queue));
-  queues.set(queue, ids);
+  const ids = queues.getOrInsertComputed(queue, () => new DelayedIds(cluster, prefix, () => queues.delete(queue)));
   return ids.has(id);
 }
 

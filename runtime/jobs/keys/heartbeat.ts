@@ -110,8 +110,6 @@ export class Heartbeats {
   #heartbeatOf(queue: string, leaseMs: number): Heartbeat {
     const key = `${queue} ${leaseMs}`;
     const name = this.#process + this.#heartbeats.size;
-    const heartbeat = this.#heartbeats.get(key) ?? { name, leaseMs, writtenAt: Number.NEGATIVE_INFINITY };
-    this.#heartbeats.set(key, heartbeat);
-    return heartbeat;
+    return this.#heartbeats.getOrInsertComputed(key, () => ({ name, leaseMs, writtenAt: Number.NEGATIVE_INFINITY }));
   }
 }

@@ -108,9 +108,7 @@ export class ClaimLimits {
   }
 
   #windowOf({ perMs }: RateLimit): ClaimWindow {
-    const window = this.#windows.get(perMs) ?? new ClaimWindow(perMs);
-    this.#windows.set(perMs, window);
-    return window;
+    return this.#windows.getOrInsertComputed(perMs, () => new ClaimWindow(perMs));
   }
 }
 

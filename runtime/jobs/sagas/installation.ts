@@ -16,9 +16,7 @@ const installations = new WeakMap<KeyAccess, Lazy<Installation>>();
 
 /** Only the first saga of a store pays for the read. */
 export function installationOf(keys: KeyAccess): Promise<Installation> {
-  const installation = installations.get(keys) ?? new Lazy(() => readOrCreate(keys));
-  installations.set(keys, installation);
-  return installation.get();
+  return installations.getOrInsertComputed(keys, () => new Lazy(() => readOrCreate(keys))).get();
 }
 
 function readOrCreate(keys: KeyAccess): Promise<Installation> {

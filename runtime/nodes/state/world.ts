@@ -26,8 +26,7 @@ export function worldOf(
     changes: (query) => {
       const name = JSON.stringify(query);
       found ??= new Map();
-      if (!found.has(name)) found.set(name, storage.changes(query));
-      return found.get(name) as ChangesFound;
+      return found.getOrInsertComputed(name, () => storage.changes(query));
     },
     room: () => storage.room(),
     spare: () => storage.spare(),

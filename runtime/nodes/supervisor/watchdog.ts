@@ -96,8 +96,7 @@ export class Watchdog {
   #check(child: Running, passedMs: Millis, limitMs: Millis, isDiskPaused: boolean): void {
     const { host, spec } = child;
     const { flushedAt } = host.control;
-    const watch = this.#watches.get(host) ?? { ...NONE, isAsked: false, flushedAt: Number.NaN };
-    this.#watches.set(host, watch);
+    const watch = this.#watches.getOrInsertComputed(host, () => ({ ...NONE, isAsked: false, flushedAt: Number.NaN }));
     if (flushedAt !== watch.flushedAt || spec.step !== undefined || this.#options.isPaused(host))
       Object.assign(watch, NONE, { flushedAt });
     else {

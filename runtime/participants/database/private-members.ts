@@ -85,9 +85,9 @@ function under(parent: string, names: string): string[] {
 /** Returns the keys of each alternative. Every transaction is checked, so a member is parsed only once. */
 export function pathsOf(member: string): PropertyKey[][] {
   const keyOf = (step: string): PropertyKey => (step.startsWith("[") ? Symbol.for(step.slice(1, -1)) : step);
-  const parsed = paths.get(member) ?? member.split("|").map((path) => path.split(/\.(?![^[]*\])/).map(keyOf));
-  paths.set(member, parsed);
-  return parsed;
+  return paths.getOrInsertComputed(member, () =>
+    member.split("|").map((path) => path.split(/\.(?![^[]*\])/).map(keyOf)),
+  );
 }
 
 export function hasMember(object: unknown, member: string): boolean {

@@ -47,9 +47,10 @@ export class ReservedConnection<Connection extends Closable> {
 
   static of<Connection extends Closable>({ pool, open }: SpareSource<Connection>): ReservedConnection<Connection> {
     holder[REGISTRY] ??= new WeakMap();
-    const registry = holder[REGISTRY];
-    if (!registry.has(pool)) registry.set(pool, new ReservedConnection(open));
-    return registry.get(pool) as ReservedConnection<Connection>;
+    return holder[REGISTRY].getOrInsertComputed(
+      pool,
+      () => new ReservedConnection(open),
+    ) as ReservedConnection<Connection>;
   }
 
   /** Opens the connection. It is closed when each holder has called the returned function. */

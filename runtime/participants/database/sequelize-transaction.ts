@@ -64,8 +64,7 @@ function noteQuery({ transaction }: { transaction?: object | null }, query: obje
 
 /** Brings the history up to date. */
 function historyOf(root: object): History {
-  const state = followed.get(root) ?? { history: new History(), queries: new Set() };
-  followed.set(root, state);
+  const state = followed.getOrInsertComputed(root, () => ({ history: new History(), queries: new Set() }));
   for (const query of state.queries) {
     if (query.sql !== undefined && state.queries.delete(query)) state.history.noteStatement(query.sql);
   }

@@ -49,9 +49,7 @@ export class Spellings {
 
   /** The names in a folder, by what they are in NFC. No link is followed. */
   #namesIn(folder: string): Promise<Map<string, string[]>> {
-    const known = this.#folders.get(folder) ?? readNames(join(this.#root, folder));
-    this.#folders.set(folder, known);
-    return known;
+    return this.#folders.getOrInsertComputed(folder, () => readNames(join(this.#root, folder)));
   }
 }
 
@@ -69,13 +67,9 @@ function under(folder: string, path: string): string {
 }
 
 async function readNames(place: string): Promise<Map<string, string[]>> {
-  const names = new Map<string, string[]>();
   const isFolder = (await lstat(place).catch(missing))?.isDirectory() ?? false;
-  for (const name of isFolder ? ((await readdir(place).catch(missing)) ?? []) : []) {
-    const normal = name.normalize("NFC");
-    names.set(normal, [...(names.get(normal) ?? []), name]);
-  }
-  return names;
+  const names = isFolder ? ((await readdir(place).catch(missing)) ?? []) : [];
+  return Map.groupBy(names, (name) => name.normalize("NFC"));
 }
 
 /** Escapes letters that are not ASCII, so that spellings that look the same can be told apart. */

@@ -18,8 +18,7 @@ export class Forgetting {
   }
 
   add(judge: Judge, txn: string): void {
-    const over = this.#over.get(judge) ?? new Set();
-    this.#over.set(judge, over.add(txn));
+    this.#over.getOrInsertComputed(judge, () => new Set()).add(txn);
     this.#timer ??= setTimeout(() => void this.forgetAll(), FORGET_MS).unref();
   }
 

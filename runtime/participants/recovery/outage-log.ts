@@ -53,16 +53,14 @@ export class StoreLog {
   /** Logs a background task that keeps failing. `error` is undefined after a success. An unavailable database has its own entry. */
   noteTask(store: string | undefined, task: string, error: unknown): void {
     const consequence = `${store === undefined ? "" : `${this.#labelOf(store)}: `}${task} failed`;
-    const health = this.#tasks.get(consequence) ?? this.#outages.loop(consequence);
-    this.#tasks.set(consequence, health);
+    const health = this.#tasks.getOrInsertComputed(consequence, () => this.#outages.loop(consequence));
     if (error === undefined) health.reset();
     else if (store === undefined || !this.#away.has(store)) health.failed(error);
   }
 
   #noteStuck(store: string, branch: StoreReport["promised"][number] | undefined): void {
     if (!branch) return void this.#stuck.delete(store);
-    const stuck = this.#stuck.get(store) ?? { since: performance.now(), isLogged: false };
-    this.#stuck.set(store, stuck);
+    const stuck = this.#stuck.getOrInsertComputed(store, () => ({ since: performance.now(), isLogged: false }));
     if (stuck.isLogged || performance.now() - stuck.since < STUCK_MS) return;
     stuck.isLogged = true;
     const { txn, problem } = branch;

@@ -47,9 +47,7 @@ export class LocalUsers {
   /** Looks up the user of a connection once. `serves` refuses the connection until that has ended. */
   identify(socket: Socket): Promise<void> | undefined {
     if (this.serves(socket)) return undefined;
-    const lookup = this.#lookups.get(socket) ?? this.#lookUp(socket);
-    this.#lookups.set(socket, lookup);
-    return lookup;
+    return this.#lookups.getOrInsertComputed(socket, () => this.#lookUp(socket));
   }
 
   async #lookUp(socket: Socket): Promise<void> {

@@ -106,9 +106,7 @@ export class HttpTraffic {
 
   #count(route: string, status: number): void {
     const name = `${status} ${route}`;
-    const counted = this.#counted.get(name) ?? { route, status, count: 0 };
-    counted.count += 1;
-    this.#counted.set(name, counted);
+    this.#counted.getOrInsert(name, { route, status, count: 0 }).count += 1;
   }
 }
 

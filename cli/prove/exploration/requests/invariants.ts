@@ -2,7 +2,7 @@
 
 import { partsIn } from "../../../../actors/record.js";
 import type { Outcome } from "../../../../actors/transaction.js";
-import { entryOf, once } from "../../cached.js";
+import { once } from "../../cached.js";
 import type { Actor } from "../actor.js";
 import { TOLD } from "../cast.js";
 import { KEY } from "../cluster.js";
@@ -58,7 +58,9 @@ export function invariantsOf(system: Requests): readonly Invariant<RequestsState
     {
       name: RECOVERY,
       holds: (state) => {
-        const end = entryOf(healed, state.actors.join(), () => outcomeOf(system, heal(system, state.actors)));
+        const end = healed.getOrInsertComputed(state.actors.join(), () =>
+          outcomeOf(system, heal(system, state.actors)),
+        );
         return end === "committed" ? !has(state, "aborted", [txn]) : end !== "stuck" && !has(state, "committed", txns);
       },
     },

@@ -6,7 +6,7 @@
 import type { RoleName } from "../../../../actors/record.js";
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
 import type { Roles } from "../../../../actors/transactions.js";
-import { entryOf, once } from "../../cached.js";
+import { once } from "../../cached.js";
 import type { Actor, Happening } from "../actor.js";
 import { Cast, lettersOf } from "../cast.js";
 import { COORDINATOR } from "../cluster.js";
@@ -258,7 +258,7 @@ export class Requests implements TransitionSystem<RequestsState, Step[]> {
   #reactionsTo({ actors, did, told, possible }: Draft): Extract<Step, { does: "client" }>[] {
     const votes = possible.filter((letter) => this.cast.place(letter) < 0);
     const isLost = this.cast.crashesOf(actors.slice(0, 1)) > 0;
-    return entryOf(this.#reactions, `${did},${told},${isLost},${votes}`, () =>
+    return this.#reactions.getOrInsertComputed(`${did},${told},${isLost},${votes}`, () =>
       [...this.#client.reactions({ did, told, possible: votes }, isLost)].map((own) => this.#stepOf(own, true)),
     );
   }

@@ -2,7 +2,7 @@
 
 import { isEnd } from "../../../../actors/record.js";
 import type { NodeId, Outcome } from "../../../../actors/transaction.js";
-import { entryOf, once } from "../../cached.js";
+import { once } from "../../cached.js";
 import type { Actor, DetectorReport } from "../actor.js";
 import { type Cast, CLIENT, TOLD } from "../cast.js";
 import { TooManyStates } from "../transition-system.js";
@@ -143,7 +143,7 @@ export class Desks {
   /** Each letter once; equal lists are one. */
   #list(letters: readonly number[]): readonly number[] {
     const list = [...new Set(letters)];
-    return entryOf(this.#lists, list.join(), () => list);
+    return this.#lists.getOrInsert(list.join(), list);
   }
 
   #possible(desk: number): number[] {

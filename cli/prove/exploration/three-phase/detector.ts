@@ -1,7 +1,7 @@
 /** An exact failure detector: the reports that are still due, and the processes that get them. */
 
 import type { NodeId } from "../../../../actors/transaction.js";
-import { entryOf, once } from "../../cached.js";
+import { once } from "../../cached.js";
 import type { Actor, DetectorReport, Happening } from "../actor.js";
 import type { Cast } from "../cast.js";
 import type { Desks } from "./desks.js";
@@ -61,7 +61,7 @@ export class Detector {
 
   /** Report about all other processes, for one that starts. */
   newsFor(ages: number, on: number): number {
-    return entryOf(this.#starts, `${on}:${ages}`, () => {
+    return this.#starts.getOrInsertComputed(`${on}:${ages}`, () => {
       const { nodes } = this.#cast.play;
       const words = nodes.map((_, place) => this.#word(place, this.#ageIn(ages, place)));
       const others = words.filter((_, place) => place !== on);
@@ -73,7 +73,7 @@ export class Detector {
     const target = this.#cast.actor(actor).node;
     const others = heard.flatMap((word, place) => (word && word.node !== target ? [{ place, age: ageIn(word) }] : []));
     const key = `${target}:${others.map(({ place, age }) => `${place}.${age}`).join()}`;
-    return entryOf(this.#outlooks, key, () => ({ target, told: others, due: [new Map(), new Map()] }));
+    return this.#outlooks.getOrInsertComputed(key, () => ({ target, told: others, due: [new Map(), new Map()] }));
   }
 
   #ageIn(ages: number, place: number): Age {

@@ -358,8 +358,7 @@ export class Evidence {
 
   #outcome(node: NodeId, { txn, attempt, outcome }: { txn: TxnId; attempt: number; outcome: Outcome }): void {
     const name = nameOf(txn, attempt);
-    const known = this.#outcomes.get(name) ?? new Map<Outcome, NodeId>();
-    this.#outcomes.set(name, known);
+    const known = this.#outcomes.getOrInsertComputed(name, () => new Map<Outcome, NodeId>());
     if (known.has(outcome)) return;
     known.set(outcome, node);
     if (known.size > 1) {

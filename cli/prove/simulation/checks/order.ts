@@ -2,7 +2,6 @@
 
 import { keyReadBy } from "../../../../actors/data/operations.js";
 import type { Key, Millis, TxnId } from "../../../../actors/transaction.js";
-import { entryOf } from "../../cached.js";
 import type { History, Reading, Transaction } from "../history.js";
 import type { Evidence } from "./evidence.js";
 
@@ -91,7 +90,7 @@ function aroundExpiries(acts: readonly Act[], evidence: Evidence): [Act, Act][] 
       const writer = act.found.get(key) ?? "";
       const expiresAt = expiryOf(writer, key, evidence);
       if (expiresAt === undefined) continue;
-      const side = entryOf(sides, `${key}@${writer}`, () => ({ before: [], after: [] }));
+      const side = sides.getOrInsertComputed(`${key}@${writer}`, () => ({ before: [], after: [] }));
       side[(act.deed.date ?? 0) < expiresAt ? "before" : "after"].push(act);
     }
   }
@@ -115,8 +114,7 @@ function overwritersOf(acts: readonly Act[]): Map<string, Act[]> {
   const found = new Map<string, Act[]>();
   for (const act of acts) {
     for (const key of act.changed) {
-      const version = `${key}@${act.found.get(key)}`;
-      found.set(version, [...(found.get(version) ?? []), act]);
+      found.getOrInsert(`${key}@${act.found.get(key)}`, []).push(act);
     }
   }
   return found;

@@ -24,8 +24,7 @@ export class Repetitions {
 
   /** Returns the violation of a turn. Only a turn that an alarm alone has caused counts, because others may answer a message. */
   check({ node, at, inputs, records, messages }: JournalLine): string | undefined {
-    const targets = this.#unanswered.get(node) ?? new Map<Address, Unanswered>();
-    this.#unanswered.set(node, targets);
+    const targets = this.#unanswered.getOrInsertComputed(node, () => new Map<Address, Unanswered>());
     for (const event of inputs)
       if (event.kind !== "alarm") targets.delete("source" in event ? event.source : event.node);
     if (records.length > 0 || inputs.length !== 1 || inputs[0]?.kind !== "alarm") return undefined;

@@ -109,9 +109,7 @@ export class StoreClaims {
 
   #request(txn: TxnId): Request {
     const { promise: promised, resolve: answer } = deferred<Position | undefined>();
-    const request = this.#requests.get(txn) ?? { promised, answer, isBegun: false };
-    this.#requests.set(txn, request);
-    return request;
+    return this.#requests.getOrInsertComputed(txn, () => ({ promised, answer, isBegun: false }));
   }
 
   /** Its program is gone. */

@@ -144,15 +144,16 @@ export class Mender {
   }
 
   #queueOf(node: NodeId): Map<Digest, Promise<Fate>> {
-    const queue = this.#queues.get(node) ?? new Map<Digest, Promise<Fate>>();
-    this.#queues.set(node, queue);
-    return queue;
+    return this.#queues.getOrInsertComputed(node, () => new Map<Digest, Promise<Fate>>());
   }
 
   #taskOf(node: NodeId): Task {
-    const task = this.#tasks.get(node) ?? { what: `repair files of ${node}`, done: 0, of: 0, unit: "bytes" };
-    this.#tasks.set(node, task);
-    return task;
+    return this.#tasks.getOrInsertComputed(node, () => ({
+      what: `repair files of ${node}`,
+      done: 0,
+      of: 0,
+      unit: "bytes",
+    }));
   }
 }
 

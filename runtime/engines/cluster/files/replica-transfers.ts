@@ -5,7 +5,7 @@ import { LIMITS } from "../../../api/limits.js";
 import type { FileOrigin } from "../../files/open-files.js";
 import type { Staging } from "../../files/upload.js";
 import type { UploadTarget } from "../../files/uploads.js";
-import { forEach, type Keeper, type Staging as ReplicaStaging, type Room } from "./keeper.js";
+import { forEach, type Keeper, type Staging as ReplicaStaging } from "./keeper.js";
 import { spread } from "./spread.js";
 import { type OnDamage, VerifiedContent } from "./verified.js";
 
@@ -55,10 +55,7 @@ async function stageAtAll(keepers: readonly Keeper[], name: string): Promise<Sta
 }
 
 async function requireRoom(keepers: readonly Keeper[], size: number): Promise<void> {
-  const disks = new Map<string, Room[]>();
-  for (const room of await forEach(keepers, (keeper) => keeper.room())) {
-    disks.set(room.disk, [...(disks.get(room.disk) ?? []), room]);
-  }
+  const disks = Map.groupBy(await forEach(keepers, (keeper) => keeper.room()), ({ disk }) => disk);
   for (const sharing of disks.values()) {
     const room = Math.floor((sharing[0]?.bytes ?? 0) / sharing.length);
     if (room < size)

@@ -34,9 +34,8 @@ export class LogBook {
       if (!("txn" in record)) continue;
       const position = "position" in record ? (record.position ?? 0) : 0;
       reached = Math.max(reached, position);
-      const item = this.#items.get(record.txn);
-      if (item) item.records.push([node, record]);
-      else this.#items.set(record.txn, { records: [[node, record]], change: undefined, near: position || reached });
+      const item = this.#items.getOrInsert(record.txn, { records: [], change: undefined, near: position || reached });
+      item.records.push([node, record]);
     }
   }
 

@@ -147,8 +147,7 @@ class RecordedHistory implements History {
     const open = new Map<TxnId, PastDoubt>();
     for (const node of this.#nodes.values()) {
       for (const record of node.open()) {
-        const doubt = open.get(record.txn) ?? doubtOf(record.txn);
-        open.set(record.txn, doubt);
+        const doubt = open.getOrInsertComputed(record.txn, () => doubtOf(record.txn));
         noteDoubt(doubt, node, record);
       }
     }

@@ -144,11 +144,14 @@ export class Rerun {
   }
 
   #played(node: NodeId): Played {
-    const known = this.#nodes.get(node);
-    if (known) return known;
-    const fresh = { life: undefined, begun: undefined, lives: 0, turns: 0, unheard: 0, cutShort: undefined };
-    this.#nodes.set(node, fresh);
-    return fresh;
+    return this.#nodes.getOrInsertComputed(node, () => ({
+      life: undefined,
+      begun: undefined,
+      lives: 0,
+      turns: 0,
+      unheard: 0,
+      cutShort: undefined,
+    }));
   }
 }
 

@@ -27,11 +27,7 @@ export class Values {
     this.#data = data;
     this.#complete = complete;
     for (const [place, { writes }] of changes.entries()) {
-      for (const { key } of writes) {
-        const places = this.#touching.get(key);
-        if (places) places.push(place);
-        else this.#touching.set(key, [place]);
-      }
+      for (const { key } of writes) this.#touching.getOrInsert(key, []).push(place);
     }
   }
 

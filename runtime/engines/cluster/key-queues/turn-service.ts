@@ -103,8 +103,7 @@ export class TurnService implements Turns {
   }
 
   #lineUp(ticket: Ticket, key: string): void {
-    const line = this.#lines.get(key) ?? [];
-    this.#lines.set(key, line);
+    const line = this.#lines.getOrInsert(key, []);
     // Writes come between the turns of two functions, but not without end.
     const isNext = ticket.reads === false && ticket.keys.length === 1 && line[0]?.reads !== false;
     const next = isNext ? line.findIndex(({ hasTurn, reads }) => !hasTurn && reads !== false) : -1;

@@ -22,11 +22,9 @@ export class StoppedNodes {
   /** A removal leaves the node's folder alone, so it does not wait for a node that is stuck on its disk. */
   async stop(node: NodeId, keeper: Keeper): Promise<void> {
     const supervisor = this.#supervisor;
-    const stopping =
-      this.#stopped.get(node) ??
-      (keeper === "being removed" ? supervisor.fence(node, keeper) : supervisor.keepDown(node, keeper));
-    this.#stopped.set(node, stopping);
-    await stopping;
+    await this.#stopped.getOrInsertComputed(node, () =>
+      keeper === "being removed" ? supervisor.fence(node, keeper) : supervisor.keepDown(node, keeper),
+    );
   }
 
   async stopIfFailing(node: NodeId, keeper: Keeper): Promise<void> {

@@ -14,9 +14,8 @@ export class IdleWatches {
 
   /** Waits for a change with this prefix, or for `ms`. Resolves with what `position` returns at that moment. */
   wait(prefix: string, ms: number, position: () => Position): Promise<Position> {
-    const byPrefix = this.#byLength.get(prefix.length) ?? new Map<string, Set<Wake>>();
-    const waiting = byPrefix.get(prefix) ?? new Set<Wake>();
-    this.#byLength.set(prefix.length, byPrefix.set(prefix, waiting));
+    const byPrefix = this.#byLength.getOrInsertComputed(prefix.length, () => new Map());
+    const waiting = byPrefix.getOrInsertComputed(prefix, () => new Set());
     return new Promise((resolve) => {
       const wake = (): void => {
         clearTimeout(timer);

@@ -61,8 +61,7 @@ export class Inspection {
     if (spec.machine) throw new AyesError("unavailable", `${node} and its log are unreachable`, { node, next });
     const late = () => new AyesError("unavailable", `the storage of ${node} could not be read in time`, { node });
     const read = (examiner: Examiner) => withinOrThrow(READ_WITHIN_MS, recordsIn(examiner, spec), late);
-    const reading = this.#reading.get(node) ?? this.#examiners.start().closeAfter(read);
-    this.#reading.set(node, reading);
+    const reading = this.#reading.getOrInsertComputed(node, () => this.#examiners.start().closeAfter(read));
     return reading.finally(() => this.#reading.delete(node));
   }
 

@@ -48,8 +48,7 @@ export class Outbox {
   query(node: NodeId, query: Query): void {
     if (this.#queries.full.has(node)) {
       this.#unhold(node, query.request);
-      const held = this.#held.get(node) ?? { queries: new Map(), bytes: 0 };
-      this.#held.set(node, held);
+      const held = this.#held.getOrInsertComputed(node, () => ({ queries: new Map(), bytes: 0 }));
       held.queries.set(query.request, query);
       held.bytes += bytesOf(query);
     } else {

@@ -92,8 +92,7 @@ export class QueueDispatcher {
   #enter(subscriber: Subscriber, terms: string): Subscriber | undefined {
     if (!this.#subscribers.has(subscriber)) return undefined;
     if (this.#subscribers.get(subscriber) !== terms) this.#leave(subscriber);
-    const workers = this.#workers.get(terms) ?? new IdleWorkers();
-    this.#workers.set(terms, workers);
+    const workers = this.#workers.getOrInsertComputed(terms, () => new IdleWorkers());
     this.#subscribers.set(subscriber, terms);
     workers.enter(subscriber);
     return subscriber;

@@ -29,9 +29,7 @@ export function* gatheringStats(sql: Sql): Script<QueueStats[]> {
   const queues = new Map<string, QueueStats>();
   const statsOf = (name: unknown): QueueStats => {
     const queue = String(name);
-    const stats = queues.get(queue) ?? { queue, ...NO_STATS };
-    queues.set(queue, stats);
-    return stats;
+    return queues.getOrInsertComputed(queue, () => ({ queue, ...NO_STATS }));
   };
   for (const [queue, name, count, waitedMs] of yield sql.onPrimary(unfinishedIn(sql))) {
     const stats = statsOf(queue);

@@ -57,9 +57,8 @@ export class Subscriptions {
   add(queue: string, given: QueueListener): () => void {
     // The same listener may subscribe twice.
     const listener = { ...given };
-    const subscribed = this.#queues.get(queue) ?? { listeners: new Set() };
+    const subscribed = this.#queues.getOrInsert(queue, { listeners: new Set() });
     subscribed.listeners.add(listener);
-    this.#queues.set(queue, subscribed);
     this.#parts.reserve.isSubscribed = true;
     if (subscribed.listeners.size === 1) this.#rounds.wake(0);
     queueMicrotask(() => {

@@ -19,9 +19,7 @@ const SUBSCRIBER = {
 };
 
 function historyOf(owner: object): History {
-  const history = histories.get(owner) ?? new History();
-  histories.set(owner, history);
-  return history;
+  return histories.getOrInsertComputed(owner, () => new History());
 }
 
 /** `raw` takes each question mark for a placeholder. Our statements have none, because the dialect writes such a text as bytes. */

@@ -257,9 +257,7 @@ const owners = new WeakMap<object, string>();
 
 /** Drivers wrap a connection anew each time; `key` stays the same. */
 function ownerOf(key: object): string {
-  const owner = owners.get(key) ?? randomBytes(4).toString("base64url");
-  owners.set(key, owner);
-  return owner;
+  return owners.getOrInsertComputed(key, () => randomBytes(4).toString("base64url"));
 }
 
 /** A text with several statements has a list of results. */

@@ -81,9 +81,7 @@ export function endClient(client: object): void {
 }
 
 function watchdogOf(pool: object, watched: WatchedPool): Watchdog {
-  const watchdog = watchdogs.get(pool) ?? new Watchdog(watched);
-  watchdogs.set(pool, watchdog);
-  return watchdog;
+  return watchdogs.getOrInsertComputed(pool, () => new Watchdog(watched));
 }
 
 function waitingOf(client: object): Waiting | undefined {

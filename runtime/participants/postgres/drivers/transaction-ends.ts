@@ -111,9 +111,11 @@ function prismaTransactionOf(tx: object): PrismaTransaction | undefined {
   const open = byPrismaEngine.get(engine) ?? watchPrismaEngine(engine);
   // A transaction that has ended before its send or its nested transaction would stay here for ever.
   if (open.size >= MAX_OPEN) open.delete(open.keys().next().value);
-  const transaction = open.get(id) ?? { listeners: new Set(), scopes: prismaScopesOf(tx), undoneScopes: new Set() };
-  open.set(id, transaction);
-  return transaction;
+  return open.getOrInsertComputed(id, () => ({
+    listeners: new Set(),
+    scopes: prismaScopesOf(tx),
+    undoneScopes: new Set(),
+  }));
 }
 
 function watchPrismaEngine(engine: object): Map<unknown, PrismaTransaction> {

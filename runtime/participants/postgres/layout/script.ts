@@ -96,8 +96,7 @@ export function functionsOf({ home, decisions, isExplicit }: Plan): Map<string, 
   const all = [writeFunctionIn({ keys: place, decisions: decisions.place, sequence }), ...jobFunctionsIn(place)];
   const functions = new Map<string, string[]>();
   for (const { name: qualified, create } of all) {
-    const name = qualified.slice(place.length);
-    functions.set(name, [...(functions.get(name) ?? []), create]);
+    functions.getOrInsert(qualified.slice(place.length), []).push(create);
   }
   return isExplicit ? functions.set(SEND_ALIAS, sendAliasIn(place)) : functions;
 }

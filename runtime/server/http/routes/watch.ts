@@ -32,11 +32,9 @@ export const watchRoutes: readonly Route[] = [
 const sent = new WeakMap<WatchEvent, Uint8Array>();
 
 function encoded(event: WatchEvent): Uint8Array {
-  const known = sent.get(event);
-  if (known) return known;
-  const bytes = Buffer.from(`data: ${JSON.stringify(eventBody(event))}\nid: ${event.position}\n\n`);
-  sent.set(event, bytes);
-  return bytes;
+  return sent.getOrInsertComputed(event, () =>
+    Buffer.from(`data: ${JSON.stringify(eventBody(event))}\nid: ${event.position}\n\n`),
+  );
 }
 
 /** The header of a browser that reconnects says where it was; that is newer than what its address says. */
