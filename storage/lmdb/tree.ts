@@ -7,8 +7,9 @@
  */
 
 import { closeSync, openSync, readSync } from "node:fs";
+import zlib from "node:zlib";
 import { Broken } from "../../actors/protocol.js";
-import { isSealed } from "../codec.js";
+import { continued } from "../codec.js";
 import { fileOf } from "./environment.js";
 import { fencedAtStart } from "./fence.js";
 import { HEAD_BYTES, type Meta, NODE_BYTES, newestMeta, numberAt, runsIn } from "./free-pages.js";
@@ -41,6 +42,7 @@ const APART_PAGE = 4;
 /** What a row holds in place of its value: where that is, or a table. */
 export const [APART, SUBTREE] = [1, 2] as const;
 const APART_BYTES = 24;
+const CHECKSUM_BYTES = 4;
 
 /** For short keys, this loop is faster than a call of `Buffer.compare`. */
 export const byBytes: Order = (left, right) => {
@@ -206,10 +208,14 @@ class Trees {
 
   #checkRow(name: string, cell: Cell): void {
     const { page, key, data, size, flags } = cell;
-    const row = flags === APART ? this.#apart(cell) : page.subarray(data, data + size);
+    const [row, at] = flags === APART ? [this.#apart(cell), 0] : [page, data];
     const number = name === "data" ? undefined : numberOf(cell);
-    const place = number === undefined ? page.subarray(key, data) : String(number);
-    if (flags !== SUBTREE && isSealed(place, row)) return;
+    const place = number === undefined ? continued(0, page, key, data) : zlib.crc32(String(number));
+    const isRight =
+      flags !== SUBTREE &&
+      size > CHECKSUM_BYTES &&
+      continued(place, row, at + CHECKSUM_BYTES, at + size) === row.readUInt32LE(at);
+    if (isRight) return;
     if (number === undefined) throw new Broken("corrupt-data", "the value of a key is damaged");
     throw new Broken("corrupt-log", `row ${number} of the ${name === "changes" ? "change history" : name} is damaged`);
   }
