@@ -10,7 +10,8 @@ export type Vote = "prepared" | "unchanged";
 export async function prepareBranch(branch: CustomBranch<unknown>): Promise<Vote> {
   let detail = "the branch that begin() returned has no prepare() method";
   // A wrapper may have overridden only `promise`, and its check must not be skipped silently.
-  if (Reflect.get(branch, "promise")) detail = "Ayes does not call promise() of a branch. Rename it to prepare()";
+  if (typeof Reflect.get(branch, "promise") === "function")
+    detail = "Ayes does not call promise() of a branch. Rename it to prepare()";
   else if (typeof branch.prepare === "function") {
     const vote: unknown = await branch.prepare();
     if (vote === "prepared" || vote === "unchanged") return vote;

@@ -76,5 +76,13 @@ t.test("a wrapper is refused if it overrides a method that Ayes would never call
     withBranch((branch) => ({ prepare: () => branch.prepare() })),
     "rice",
   );
-  t.same((await db.query("select item from stock")).rows, [{ item: "rice" }]);
+  // Only a method can be an old name.
+  await insert(
+    overriding(
+      withBranch(() => ({ promise: Promise.resolve() })),
+      { promised: new Set() } as object,
+    ),
+    "oil",
+  );
+  t.same((await db.query("select item from stock")).rows, [{ item: "rice" }, { item: "oil" }]);
 });
