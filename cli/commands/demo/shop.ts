@@ -54,8 +54,7 @@ export class Shop {
   async look(): Promise<Seen> {
     const [found] = await this.#db.exec("select id, count from orders order by id");
     const { value: stock = STOCK } = await this.cluster.get<number>(["stock", ITEM]);
-    const invoices: string[] = [];
-    for await (const { path } of this.cluster.files.listAll({ prefix: "invoices/" })) invoices.push(path);
+    const invoices = await Array.fromAsync(this.cluster.files.listAll({ prefix: "invoices/" }), ({ path }) => path);
     return { orders: (found?.rows ?? []).map(({ id, count }) => `${id}: ${count} x ${ITEM}`), stock, invoices };
   }
 

@@ -6,6 +6,7 @@
 import { lstat, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { AyesError } from "../../api/errors.js";
+import { unicodeEscape } from "../../support/text.js";
 import { missing } from "./layout.js";
 
 /** Characters that another one turns into in NFC (the sign of kelvin becomes K), and all that may be written in parts. */
@@ -74,6 +75,5 @@ async function readNames(place: string): Promise<Map<string, string[]>> {
 
 /** Escapes letters that are not ASCII, so that spellings that look the same can be told apart. */
 function escaped(name: string): string {
-  const code = (letter: string) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  return JSON.stringify(name).replace(/[^ -~]/g, code);
+  return JSON.stringify(name).replace(/[^ -~]/g, unicodeEscape);
 }

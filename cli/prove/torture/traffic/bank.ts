@@ -46,8 +46,7 @@ export class Bank {
     const { clerk } = this.#traffic;
     let balances: number[] = [];
     const end = await clerk.perform(async (t) => {
-      balances = [];
-      for await (const { value } of t.scanAll({ prefix: BANK, limit: PAGE })) balances.push(Number(value));
+      balances = await Array.fromAsync(t.scanAll({ prefix: BANK, limit: PAGE }), ({ value }) => Number(value));
     });
     if (end === "committed")
       clerk.broken.push(...flawsOf(balances).map((flaw) => `an audit of the bank found ${flaw}`));

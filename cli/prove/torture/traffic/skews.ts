@@ -70,7 +70,6 @@ async function take(t: Transaction, step: Micro): Promise<Micro> {
     else t.put(key, value as number);
     return step;
   }
-  const found: unknown[] = [];
-  for await (const entry of t.scanAll({ prefix: key, limit: 2 })) found.push([entry.key, entry.value]);
+  const found = await Array.fromAsync(t.scanAll({ prefix: key, limit: 2 }), (entry) => [entry.key, entry.value]);
   return ["scan", key, found];
 }

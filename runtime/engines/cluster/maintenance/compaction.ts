@@ -3,9 +3,8 @@
  * the other nodes it was only down for a while.
  */
 
-import { statSync } from "node:fs";
 import { join } from "node:path";
-import { fileOf } from "../../../../storage/lmdb/environment.js";
+import { bytesOf, fileOf } from "../../../../storage/lmdb/environment.js";
 import { usedBytes } from "../../../../storage/lmdb/free-pages.js";
 import { addReserve, dropReserve, reserveFor } from "../../../../storage/lmdb/space.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
@@ -54,7 +53,7 @@ export async function compactNode(node: string, { supervisor, examiners }: Compa
       await release(false, scrubbed);
     }
     // The node makes itself a new reserve.
-    const after = known ? sizeOf(known.spec.folder) : 0;
+    const after = known ? bytesOf(known.spec.folder) : 0;
     return { node, before: Math.max(sizes.before, after), after, awayMs: Date.now() - leftAt };
   });
 }
@@ -94,7 +93,7 @@ function canCopy(folder: string): boolean {
   const { held, end } = usedBytes(fileOf(folder));
   try {
     // The copy may take the reserve of the store.
-    requireRoom(folder, folder, RESERVE_BYTES - Math.max(0, sizeOf(folder) - end));
+    requireRoom(folder, folder, RESERVE_BYTES - Math.max(0, bytesOf(folder) - end));
     return true;
   } catch (error) {
     if (hasLittleFree(folder, held)) return false;
@@ -107,7 +106,7 @@ function canCopy(folder: string): boolean {
 }
 
 function hasLittleFree(folder: string, held: number): boolean {
-  return sizeOf(folder) - held < Math.max(LITTLE_BYTES, sizeOf(folder) / LITTLE_PART);
+  return bytesOf(folder) - held < Math.max(LITTLE_BYTES, bytesOf(folder) / LITTLE_PART);
 }
 
 /** Whether a new store would be smaller. Where few pages are free, only a copy tells: their rows may lie far apart. */
@@ -118,7 +117,7 @@ async function canShrink(target: Target, examiner: Examiner): Promise<boolean> {
   await examiner.open(target);
   try {
     await examiner.compact(draft);
-    return isSmaller(sizeOf(draft), sizeOf(folder));
+    return isSmaller(bytesOf(draft), bytesOf(folder));
   } finally {
     unlessHeld(() => removePath(draft));
   }
@@ -139,17 +138,13 @@ function isSmaller(after: number, before: number): boolean {
 }
 
 function unchanged(folder: string): Pick<Compacted, "before" | "after"> {
-  return { before: sizeOf(folder), after: sizeOf(folder) };
-}
-
-function sizeOf(folder: string): number {
-  return statSync(fileOf(folder)).size;
+  return { before: bytesOf(folder), after: bytesOf(folder) };
 }
 
 async function compact(target: Target, examiner: Examiner): Promise<Pick<Compacted, "before" | "after">> {
   const { folder } = target;
   const draft = join(folder, DRAFT);
-  const before = sizeOf(folder);
+  const before = bytesOf(folder);
   // Another program can take the reserve, so the node gives it up only if the copy needs it and free pages can stand in for it.
   const { held, end } = usedBytes(fileOf(folder));
   const isTight = !hasRoom(folder, RESERVE_BYTES + reserveFor(held));
@@ -158,7 +153,7 @@ async function compact(target: Target, examiner: Examiner): Promise<Pick<Compact
   await examiner.open(target);
   try {
     await examiner.compact(draft);
-    const after = sizeOf(draft);
+    const after = bytesOf(draft);
     if (!isSmaller(after, before)) return { before, after: before };
     if (!isTight) addReserve(draft);
     adopt(folder, draft);
