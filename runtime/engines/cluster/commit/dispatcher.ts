@@ -54,7 +54,8 @@ export class Dispatcher {
       if (node === undefined) return this.#send(write);
       // A write is refused at once only if the node has been stalled for longer than this write would wait in all.
       const isHopeless = router.backlogs.waitedMs(node) >= Math.max(DEFAULT_DEADLINE_MS, deadline.withinMs);
-      if (isHopeless || deadline.patienceMs() <= 0) {
+      const patienceMs = deadline.patienceMs();
+      if (isHopeless || patienceMs <= 0) {
         // The library does not retry `overloaded`. Retries of a refusal that takes no time would multiply the load.
         const why: Why = {
           code: isHopeless ? "overloaded" : "unavailable",
@@ -65,7 +66,7 @@ export class Dispatcher {
         // STORE1. The deciding database commits only after every replica has prepared.
         return write.decider === undefined ? refusal : { ...refusal, outcome: "aborted", why };
       }
-      await router.backlogs.room.wait(deadline.patienceMs());
+      await router.backlogs.room.wait(patienceMs);
     }
   }
 
