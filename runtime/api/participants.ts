@@ -47,6 +47,8 @@ export type BranchOptions = {
   isolation?: Isolation;
   /** The milliseconds left until the transaction's deadline. No statement or lock wait may take longer. */
   deadlineMs: number;
+  /** A shorter limit for each wait for a lock, which a batch of writes has. A participant may ignore it. */
+  lockMs?: number;
 };
 
 /** A branch that is prepared and has not been committed or rolled back yet. */

@@ -27,7 +27,8 @@ export type Request<T> = {
 };
 
 type Slot = { leave(isServed: boolean): void };
-type Waiting = { deadline: Deadline; slots: number; resolve(slot: Slot | undefined): void };
+type Patience = Pick<Deadline, "patienceMs">;
+type Waiting = { deadline: Patience; slots: number; resolve(slot: Slot | undefined): void };
 
 export class Admission {
   readonly #slots: number;
@@ -55,7 +56,7 @@ export class Admission {
   }
 
   /** Sends requests in their order, and synchronously while there is room. */
-  async run<T>(deadline: Deadline, { send, refuse, isServed, slots = 1 }: Request<T>): Promise<T> {
+  async run<T>(deadline: Patience, { send, refuse, isServed, slots = 1 }: Request<T>): Promise<T> {
     const entering = this.#enter(deadline, slots);
     const slot = entering instanceof Promise ? await entering : entering;
     if (!slot || this.#isClosed) return refuse();
@@ -69,7 +70,7 @@ export class Admission {
     }
   }
 
-  #enter(deadline: Deadline, slots: number): Slot | undefined | Promise<Slot | undefined> {
+  #enter(deadline: Patience, slots: number): Slot | undefined | Promise<Slot | undefined> {
     if (this.size >= this.#maxRequests) return undefined;
     if (this.#waiting.length === 0 && this.#taken < this.#slots) return this.#admit(slots);
     this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS);

@@ -79,18 +79,18 @@ export class ServiceTime {
 /** A point in time on a monotonic clock, which several waits share. */
 export class Deadline {
   readonly #clock: { now(): number };
-  readonly #beganAt: number;
+  readonly endsAt: number;
   readonly withinMs: number;
 
   constructor(withinMs: number, clock: { now(): number } = performance) {
     this.#clock = clock;
-    this.#beganAt = clock.now();
+    this.endsAt = clock.now() + withinMs;
     this.withinMs = withinMs;
   }
 
   /** The time that remains. It is negative after the deadline. */
   get leftMs(): number {
-    return this.withinMs - (this.#clock.now() - this.#beganAt);
+    return this.endsAt - this.#clock.now();
   }
 
   /** The time that remains, as a valid `deadlineMs` of a request: a whole number, and at least 1. */

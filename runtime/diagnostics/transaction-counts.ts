@@ -35,17 +35,18 @@ export class Tally {
   #recovered = 0;
 
   /** Notes how a transaction ends, and passes the result on. */
-  async count(running: Promise<Result>): Promise<Result> {
+  async count(running: Promise<Result>, batchSize?: number): Promise<Result> {
     const beganAt = performance.now();
     const result = await running;
-    this.note(result, performance.now() - beganAt);
+    this.note(result, performance.now() - beganAt, batchSize);
     return result;
   }
 
-  /** Notes how a transaction has ended. One that is sent again under its id ends once. */
-  note(result: Result, tookMs: number): void {
-    if (this.#isRepeated(result)) return;
-    this.add(result, tookMs);
+  /** Notes how a transaction has ended. One that is sent again under its id ends once. A batch counts once for each write. */
+  note(result: Result, tookMs: number, batchSize = 1): void {
+    // The writes of a batch that was aborted or refused are sent again, and count then.
+    if (this.#isRepeated(result) || (batchSize > 1 && hasWrittenNothing(result))) return;
+    for (let count = 0; count < batchSize; count += 1) this.add(result, tookMs);
     if (result.outcome === "unknown") this.#follow(result.txn);
     else if (result.outcome === "committed" && this.#followed.size > 0) {
       // A client that has asked again counts the commit itself.
@@ -74,8 +75,7 @@ export class Tally {
     const index = Math.max(0, Math.min(SPANS - 1, place));
     this.#spans[index] = (this.#spans[index] ?? 0) + 1;
     this.#longest = Math.max(this.#longest, index);
-    // A request that was refused has written nothing. It says `unknown` only for the sake of an earlier one under its id.
-    const isRefused = result.outcome === "unknown" && ERRORS[result.why.code].class === "refused";
+    const isRefused = hasWrittenNothing(result);
     this.#times[isRefused ? "aborted" : result.outcome].add(tookMs);
     if (result.outcome === "committed") this.#committed += 1;
     else if (result.outcome === "unknown" && !isRefused) this.#unknown += 1;
@@ -101,4 +101,9 @@ export class Tally {
     const recovered = this.#recovered > 0 && { recovered: this.#recovered };
     return { committed: this.#committed, aborted: { ...this.#aborted }, unknown: this.#unknown, ...recovered, spans };
   }
+}
+
+/** A request that was refused says `unknown` only for the sake of an earlier one under its id. */
+function hasWrittenNothing(result: Counted): boolean {
+  return result.outcome === "aborted" || (result.outcome === "unknown" && ERRORS[result.why.code].class === "refused");
 }

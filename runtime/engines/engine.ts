@@ -76,6 +76,8 @@ export type Capabilities = {
   jobStore?: (keys: KeyAccess, outages: Outages) => JobStore;
   /** Throws for a transaction that exceeds the engine's limits, so that no participant prepares it. */
   requireFit?: (operations: readonly Operation[], checks: readonly Check[]) => void;
+  /** How many operations and checks a batch of writes may have at present. Without it, the engine gets no batches. */
+  maxBatchEntries?: () => number;
   /** Whether the clocks of the writer and the reader decide when a key has expired, instead of one clock in the engine. */
   expiresByClientClocks?: boolean;
   /** Whether a reverse scan costs as much as reading its whole range. */

@@ -67,6 +67,10 @@ export class JobDraft {
     return !this.isEmpty && this.#changes.length > this.#written;
   }
 
+  get heapBytes(): number {
+    return this.#heapBytes;
+  }
+
   get isEmpty(): boolean {
     return this.#changes.length === this.#undone.size;
   }

@@ -50,6 +50,8 @@ export class Branches {
   isCommitted = false;
   /** Whether the wait for a connection has left too little time for the transaction, and so also for a retry. */
   isCrowdedOut = false;
+  /** How long a branch may wait for a lock, if that is not the usual share of its deadline. */
+  lockMs: number | undefined;
   /** For each branch: when it has begun, and how long it had waited by then. */
   readonly #holds: { member: Member; since: number; waitedMs: number }[] = [];
   readonly #joined = new Map<string, Joined>();
@@ -321,7 +323,7 @@ export class Branches {
     // The branch times out a little before the function does, so that the error can name the participant.
     const spareMs = Math.min(200, leftMs / 4);
     const deadlineMs = Math.max(1, Math.floor(leftMs - spareMs));
-    const options = { deadlineMs, ...(isolation !== undefined && { isolation }) };
+    const options = { deadlineMs, ...compact({ isolation, lockMs: this.lockMs }) };
     this.coordinator.begun(this.txn);
     const askedAt = performance.now();
     const begun = this.#open(name, options, deadlineMs + spareMs / 2).catch((error: unknown) => {

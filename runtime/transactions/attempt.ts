@@ -48,6 +48,7 @@ import { AttemptFiles, type Rows } from "./files/transaction-files.js";
 import { isOver, PendingCalls, returnedBefore } from "./pending-calls.js";
 import { checkOfKey, checkOfPage, NOTHING, Reads, readsTooMuch, takeBatch, together, type Wanted } from "./read-set.js";
 import { entriesInGrowingPages, keyPageOf, pageOf } from "./scans.js";
+import { type BudgetShare, NO_ROOM, writesHiddenKey } from "./write-budget.js";
 import { Draft, PUT_UPDATED } from "./write-set.js";
 
 /** Reads at one replica: at any, unless it is named. */
@@ -63,6 +64,8 @@ export class Attempt implements Transaction {
   readonly #draft = new Draft((undo) => this.#onRollback(undo));
   readonly #checks: Check[] = [];
   readonly jobDraft: JobDraft = new JobDraft((undo) => this.#onRollback(undo));
+  /** The prompt has none, because nothing would release it. */
+  readonly #budget: BudgetShare | undefined;
   readonly #reads = new Reads();
   /** Reads of the attempt before, which are asked for in one go, so that a function can succeed on keys that change all the time. */
   #expected: Wanted;
@@ -76,8 +79,16 @@ export class Attempt implements Transaction {
   readonly #calls = new PendingCalls((isPending) => this.#enlisted.branches?.refuseRollback(isPending));
   #isOver = false;
 
-  constructor(look: Look, stagings: Stagings, enlisted = new Enlisted(), replica?: string, expected: Wanted = NOTHING) {
+  constructor(
+    look: Look,
+    stagings: Stagings,
+    enlisted = new Enlisted(),
+    replica?: string,
+    expected: Wanted = NOTHING,
+    budget?: BudgetShare,
+  ) {
     this.#stagings = stagings;
+    this.#budget = budget;
     this.#enlisted = enlisted;
     this.#look = look;
     this.#replica = replica;
@@ -206,12 +217,24 @@ export class Attempt implements Transaction {
 
   write(operation: Operation): void {
     this.#requireOpen();
+    if (!writesHiddenKey(operation)) this.#requireRoom();
     this.#draft.write(operation);
+    this.#budget?.hold(this.#draft.bytes + this.jobDraft.heapBytes);
+  }
+
+  /** The function is retried, because other writes will have finished by then. */
+  #requireRoom(): void {
+    if (!this.#budget || this.#budget.hasRoom) return;
+    this.#flaw ??= NO_ROOM;
+    throw new AyesError(NO_ROOM.code, NO_ROOM.detail, compact({ next: NO_ROOM.next }));
   }
 
   send(queue: unknown, data: unknown, options?: SendOptions): string {
     this.#requireOpen();
-    return this.jobDraft.send(queue, data, options);
+    this.#requireRoom();
+    const id = this.jobDraft.send(queue, data, options);
+    this.#budget?.hold(this.#draft.bytes + this.jobDraft.heapBytes);
+    return id;
   }
 
   cancel(queue: unknown, id: string): void {

@@ -33,6 +33,7 @@ import { FunctionDeadline } from "./function-deadline.js";
 import { writeJobs } from "./job-transaction.js";
 import { FunctionScope } from "./outer-calls.js";
 import { NOTHING, type Wanted } from "./read-set.js";
+import { BudgetShare } from "./write-budget.js";
 
 type Settings = Omit<FunctionOptions, "maxAttempts" | "deadlineMs"> & { maxAttempts: number; deadlineMs: number };
 
@@ -59,6 +60,7 @@ export async function runFunction<T>(
   const folderStagings = new FolderStagings(deadline.moving);
   const turns = TurnTaking.forFunction(engine);
   const patienceMs = (serviceMs = 0): number => deadline.leftMs - reserveMs(settings.deadlineMs, serviceMs);
+  const shared: Shared = { engine, jobs, tally, settings, deadline, patienceMs, turns, budget: new BudgetShare() };
   let branches: Branches | undefined;
   let expected = NOTHING;
   let last: { run: Run; result: FunctionResult<T> };
@@ -67,7 +69,8 @@ export async function runFunction<T>(
     for (let attempts = 1; ; attempts += 1) {
       branches = participants && new Branches(participants, participants.newTxn(), () => deadline.restMs, branches);
       const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
-      const run = new Run({ engine, jobs, tally, settings, deadline, patienceMs, turns }, stagings, enlisted, expected);
+      shared.budget.release();
+      const run = new Run(shared, stagings, enlisted, expected);
       const ended = await run.go(work, attempts >= settings.maxAttempts);
       const pause = retryBackoffMs(attempts);
       const isTooLate = pause >= patienceMs() || turns.isCrowdedOut || enlisted.isCrowdedOut;
@@ -80,6 +83,7 @@ export async function runFunction<T>(
       if (run.isRetryPointless(attempts + 1)) break;
     }
   } finally {
+    shared.budget.release();
     turns.leave();
     const releasing = [stagings.release(), folders?.release(folderStagings)];
     if (releasing.some(Boolean)) await Promise.all(releasing);
@@ -102,6 +106,8 @@ export type Shared = {
   /** How much longer the function may wait for a turn or a retry. */
   patienceMs(serviceMs?: number): number;
   turns: TurnTaking;
+  /** Counts the writes of an attempt until the next one begins. */
+  budget: BudgetShare;
 };
 
 class Run {
@@ -124,7 +130,7 @@ class Run {
       if (found) this.#isUnproven = true;
       return found ?? this.#ask(query, replica);
     };
-    this.#attempt = new Attempt(look, stagings, enlisted, named, expected);
+    this.#attempt = new Attempt(look, stagings, enlisted, named, expected, shared.budget);
     this.scope = new FunctionScope(shared, this.#attempt);
     const { branches } = enlisted;
     if (branches && branches.coordinator.members.length > 1) this.scope.txn = branches.txn;

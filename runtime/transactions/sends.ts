@@ -1,5 +1,6 @@
 /** Implements `send`, `trySend` and `sendMany`: checks all jobs, and then writes them in a commit of their own or in the application's transaction. */
 
+import { setImmediate } from "node:timers/promises";
 import { AyesError } from "../api/errors.js";
 import type { SendManyOptions, SendOptions } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
@@ -15,6 +16,7 @@ import { isSynchronous } from "../participants/database/application-transaction.
 import { grouped, inUnits } from "../support/text.js";
 import { mustBe } from "../validation/expectations.js";
 import { requireObject } from "../validation/transactions.js";
+import { NO_ROOM, withinBudget } from "./write-budget.js";
 
 /** The default deadline of a transaction is too short for the largest batch on a busy database. */
 const BATCH_DEADLINE_MS = 30_000;
@@ -157,7 +159,9 @@ function write<T>(
   };
   const insertOnly = (): Promise<FunctionResult<T>> => {
     if (transaction !== undefined) return Promise.resolve(writer.sendIn(transaction, sent, ready)).then(inserted);
-    const ending = sent.length === 1 ? writer.send(first) : commitAll(jobs, sent);
+    const size = sent.reduce((sum, { data }) => sum + data.length, 0);
+    const ending = withinBudget(size, () => (sent.length === 1 ? writer.send(first) : commitAll(jobs, sent)));
+    if (!ending) return setImmediate({ outcome: "aborted", why: NO_ROOM, attempts: 0 });
     return ending.then((ended) => (ended.outcome === "committed" ? { ...ended, value: written() } : { ...ended }));
   };
   const span = startSend(first);

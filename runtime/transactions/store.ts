@@ -45,6 +45,7 @@ import type { ChangesPage, ChangesQuery, Watch, WatchOptions } from "../api/watc
 import { readUnlessAborted } from "../async/abort-signals.js";
 import { newId } from "../encoding/ids.js";
 import { shownKey } from "../encoding/user-keys.js";
+import { BatchingEngine } from "../engines/batches/batching-engine.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { missingCapability } from "../engines/engine.js";
 import { type FunctionCall, headerKeyIn } from "../engines/idempotency.js";
@@ -78,7 +79,7 @@ const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs", "expiresAt"];
 const DEL_FIELDS = [...OPTION_FIELDS, "existed"];
 
 export type StoreOptions = {
-  /** Whether writes without checks to one key commit in the order of their calls. Applications get this, and servers do not. */
+  /** Whether writes without checks to one key commit in the order of their calls, and concurrent writes to other keys in batches. */
   ordersWrites?: boolean;
   log?: Log | undefined;
   /** The meter of another store, if this store is only a view of it. */
@@ -89,6 +90,7 @@ export type StoreOptions = {
 
 export class EngineStore extends ReadMethods implements ReturningStore {
   readonly #engine: Engine;
+  readonly #batching: BatchingEngine;
   readonly #writeOrder: WriteOrder;
   readonly #keyed: KeyedWrites;
   readonly #dashboard: StoreOptions["dashboard"];
@@ -120,9 +122,10 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     const { count, participants } = engine.capabilities;
     this.#engine = engine;
     this.#dashboard = dashboard;
-    this.#keyed = new KeyedWrites(engine);
+    this.#batching = new BatchingEngine(engine, ordersWrites);
+    this.#keyed = new KeyedWrites(this.#batching);
     // A view passes an idempotency key on to its store, because the token of the view may have no access to the record.
-    this.#writeOrder = new WriteOrder(engine, ordersWrites, meter ? undefined : this.#keyed);
+    this.#writeOrder = new WriteOrder(this.#batching, ordersWrites, meter ? undefined : this.#keyed);
     this.traffic = engine.capabilities.files;
     this.files = new ClusterFiles(this, this.#writeOrder);
     this.folders = missingCapability("attached folders", engine);
@@ -139,7 +142,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     this.doubt = releasingJobs(engine.doubt, this.jobs.sagas.commits);
     if (participants) this.jobs.sagas.commits.recoverWith(participants);
     this.#metrics = this.isCluster ? undefined : new EngineMetrics(engine, this.jobs);
-    this.#parts = { engine, jobs: this.jobs, tally: this.#metrics?.tally };
+    this.#parts = { engine: this.#batching, jobs: this.jobs, tally: this.#metrics?.tally };
   }
 
   async metrics(): Promise<string> {
@@ -200,7 +203,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     return this.jobs.close(checkClose(options), () => {
       this.#isClosed = true;
       this.#writeOrder.close();
-      return this.#engine.close();
+      return this.#batching.close();
     });
   }
 
@@ -247,13 +250,9 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     return clear(this.#clearing, query, options);
   }
 
-  async #write(operation: Operation, options: TransactOptions): Promise<Result> {
-    try {
-      requireFields(options, operation.op === "put" ? PUT_FIELDS : DEL_FIELDS, "the options");
-      return await this.transact([operation], options);
-    } catch (error) {
-      throw asArgument(error);
-    }
+  #write(operation: Operation, options: TransactOptions): Promise<Result> {
+    requireFields(options, operation.op === "put" ? PUT_FIELDS : DEL_FIELDS, "the options");
+    return this.transact([operation], options).catch(throwAsArgument);
   }
 
   watch<T = Value>(options?: WatchOptions): Watch<T> {
@@ -359,4 +358,8 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     const header = headerKeyIn(options);
     return header ? this.#keyed.transaction(header, work, options ?? {}, run) : run(work, options);
   }
+}
+
+function throwAsArgument(error: unknown): never {
+  throw asArgument(error);
 }

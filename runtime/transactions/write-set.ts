@@ -11,7 +11,7 @@ import { LIMITS } from "../api/limits.js";
 import type { Check, Key, Operation, Value } from "../api/operations.js";
 import type { ScanPage } from "../api/reads.js";
 import { shownEntry, shownKey } from "../encoding/user-keys.js";
-import { copyOf, decodeValue, encodeValue } from "../encoding/values.js";
+import { copyOf, decodeValue, Encoded, encodeValue } from "../encoding/values.js";
 import type { OnRollback } from "../participants/database/undo-log.js";
 import { compact } from "../support/defined-properties.js";
 import { hasField, isFileOperation } from "../validation/file-operations.js";
@@ -85,13 +85,17 @@ export class Draft {
     return operation && !isDeletion(operation);
   }
 
+  get bytes(): number {
+    return this.#total.bytes;
+  }
+
   get size(): number {
     return this.#operations.size + this.#files.size;
   }
 
   operations(): Operation[] {
     const keys = [...this.#operations.values()].map((operation): Operation => {
-      return shownEntry("value" in operation ? { ...operation, value: decodeValue(operation.value) } : operation);
+      return shownEntry("value" in operation ? { ...operation, value: new Encoded(operation.value) } : operation);
     });
     return [...keys, ...this.#files.values()];
   }

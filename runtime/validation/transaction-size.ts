@@ -12,6 +12,10 @@ export class TransactionSize {
   #bytes = 0;
   #operations = 0;
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Throws `too-large`. */
   add(entry: Entry): void {
     this.replace(undefined, entry);

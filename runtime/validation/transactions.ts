@@ -31,7 +31,7 @@ import {
 } from "./file-operations.js";
 import { checkBound, checkKey, checkReadableKey } from "./keys.js";
 import { checkName, ULID } from "./names.js";
-import { checkMs } from "./numbers.js";
+import { checkInteger, checkMs } from "./numbers.js";
 import { TransactionSize } from "./transaction-size.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const satisfies readonly ProtocolName[];
@@ -51,6 +51,9 @@ const CHECK_FIELDS: Record<Check["is"], readonly string[]> = {
 /** The fields of transaction options. */
 export const OPTION_FIELDS = ["id", "protocol", "checks", "deadlineMs", "retry", "decision", "signal"];
 
+/** The option that marks a batch, with the number of its writes. It is a symbol, so that no application can pass it. */
+export const BATCH_SIZE: unique symbol = Symbol("batch size");
+
 /** Options of a transaction, with defaults. Without an id the cluster chooses one. */
 export type CheckedOptions = {
   id: string | undefined;
@@ -63,6 +66,8 @@ export type CheckedOptions = {
   decision?: DecisionOptions;
   /** The scope of the store that decides. */
   decider?: string;
+  /** The number of independent writes that this transaction combines. Such a batch aborts instead of waiting for a key. */
+  batchSize?: number;
 };
 
 /** A transaction that was checked. */
@@ -93,6 +98,7 @@ export function checkOptions(options: unknown = {}): CheckedOptions {
     ...(record.signal !== undefined && { signal: checkSignal(record.signal) }),
     checks: checkChecks(record.checks),
     ...(record.decision !== undefined && { decision: checkDecision(record.decision, record.id) }),
+    ...(BATCH_SIZE in record && { batchSize: checkInteger(record[BATCH_SIZE], "batchSize", 2, LIMITS.checks) }),
   };
 }
 

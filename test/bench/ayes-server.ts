@@ -13,7 +13,7 @@ export type Server = Peer & { get(key: string): Promise<unknown> };
 export async function startAyes(
   checkout: string,
   flags: readonly string[],
-): Promise<Server & { isTracing(): Promise<boolean> }> {
+): Promise<Server & { isTracing(): Promise<boolean>; putApart: Peer["put"] }> {
   const { bin, exports } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
   const data = mkdtempSync(join(tmpdir(), "ayes-bench-"));
   const words = [join(checkout, bin.ayes), "up", "--data", data, "--port", "0", "--quiet", ...flags];
@@ -26,13 +26,21 @@ export async function startAyes(
   const client: typeof import("../../runtime/client.js") = await import(
     pathToFileURL(join(checkout, exports["."].default)).href
   );
-  const link = await client.connect(String(ready).trim().replace("ready ", ""), { aborts: "throw" });
+  const connect = () => client.connect(String(ready).trim().replace("ready ", ""), { aborts: "throw" });
+  const link = await connect();
+  const idle: (typeof link)[] = [];
   return {
+    // Each caller has a connection of its own, so no writes share a batch.
+    async putApart(key) {
+      const own = idle.pop() ?? (await connect());
+      await own.put(key, VALUE);
+      idle.push(own);
+    },
     put: (key) => link.put(key, VALUE),
     get: (key) => link.get(key),
     isTracing: async () => (await link.status()).traced === true,
     async stop() {
-      await link.close();
+      await Promise.all([link, ...idle].map((one) => one.close()));
       server.kill();
       await once(server, "exit");
       rmSync(data, { recursive: true });

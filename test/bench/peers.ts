@@ -81,17 +81,32 @@ function putRequest(key: string): Buffer {
 }
 
 /** A primary and two replicas. `WAIT` blocks its connection, so each writing client has its own. The reads share one pipeline. */
-export async function startRedis(): Promise<Peer & { get(key: string): Promise<unknown> }> {
+export async function startRedis(): Promise<Peer & Record<"get" | "putTogether", Peer["put"]>> {
   const primary = await RedisServer.start();
   const servers = [primary, ...(await Promise.all([1, 2].map(() => RedisServer.start(primary))))];
   const reader = new RedisConnection(primary.port);
   const idle: RedisConnection[] = [];
+  const set = async (keys: readonly string[]) => {
+    const connection = idle.pop() ?? new RedisConnection(primary.port);
+    const replies = await Promise.all(connection.send(...keys.map((key) => ["SET", key, VALUE]), ["WAIT", "2", "0"]));
+    if (replies.join() !== `${"+OK,".repeat(keys.length)}:2`) throw new Error(`Redis answers ${replies}`);
+    idle.push(connection);
+  };
+  let batch: { keys: string[]; done: Promise<void> } | undefined;
   return {
-    async put(key) {
-      const connection = idle.pop() ?? new RedisConnection(primary.port);
-      const [set, replicas] = await Promise.all(connection.send(["SET", key, VALUE], ["WAIT", "2", "0"]));
-      if (set !== "+OK" || replicas !== ":2") throw new Error(`Redis answers ${set} and ${replicas}`);
-      idle.push(connection);
+    put: (key) => set([key]),
+    // The writes of one tick share a pipeline and one `WAIT`, as an application can arrange by hand.
+    putTogether(key) {
+      batch ??= {
+        keys: [],
+        done: new Promise((resolve) => process.nextTick(resolve)).then(() => {
+          const keys = batch?.keys ?? [];
+          batch = undefined;
+          return set(keys);
+        }),
+      };
+      batch.keys.push(key);
+      return batch.done;
     },
     async get(key) {
       const [value] = reader.send(["GET", key]);

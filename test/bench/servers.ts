@@ -33,12 +33,12 @@ export async function serverRows(rounds: number, forMs: number, beside?: string)
   const newAlone = await inTurn(singlePuts, { ...plan, atOnce: 1, warmUp: WARM_UP.new });
   const alone = await inTurn(singlePuts, { ...plan, atOnce: 1, warmUp: WARM_UP.alone });
   await threads.close();
-  const concurrent = await inTurn(putsOf(first.all), { ...plan, atOnce: 64, warmUp: WARM_UP.concurrent });
+  const concurrent = await inTurn(first.concurrent, { ...plan, atOnce: 64, warmUp: WARM_UP.concurrent });
   const gets = worksOf(first.readable, (server, count) => server.get(keyOf(1 + (count % WARM_UP.concurrent))));
   const reads = await inTurn(gets, { ...plan, atOnce: 64, warmUp: WARM_UP.reads });
   await stopAll(first.all);
   const second = await startAll(beside);
-  const newConcurrent = await inTurn(putsOf(second.all), { ...plan, atOnce: 64, warmUp: WARM_UP.new });
+  const newConcurrent = await inTurn(second.concurrent, { ...plan, atOnce: 64, warmUp: WARM_UP.new });
   await stopAll(second.all);
   return [
     ...rowsOf("new, puts, 1 client", newAlone, { etcd: 0.35 }),
@@ -73,19 +73,28 @@ export async function tracingRows(rounds: number, forMs: number): Promise<Row[]>
   ];
 }
 
-async function startAll(beside?: string): Promise<{ readable: Record<string, Server>; all: Record<string, Peer> }> {
+type Systems = { readable: Record<string, Server>; all: Record<string, Peer>; concurrent: Record<string, Work> };
+
+async function startAll(beside?: string): Promise<Systems> {
   const cluster = await open({ temporary: true, aborts: "throw" });
+  const [ayes, redis] = [await startAyes(HERE, []), await startRedis()];
   const readable: Record<string, Server> = {
-    Ayes: await startAyes(HERE, []),
+    Ayes: ayes,
     "Ayes, embedded": {
       put: (key) => cluster.put(key, VALUE),
       get: (key) => cluster.get(key),
       stop: () => cluster.close(),
     },
     ...(beside !== undefined && { "the other build": await startAyes(resolve(beside), []) }),
-    Redis: await startRedis(),
+    Redis: redis,
   };
-  return { readable, all: { ...readable, etcd: await startEtcd(), PostgreSQL: await startPostgres() } };
+  const all = { ...readable, etcd: await startEtcd(), PostgreSQL: await startPostgres() };
+  const variants = {
+    "Ayes, a connection for each client": ayes.putApart,
+    "Redis, one WAIT for many": redis.putTogether,
+  };
+  const concurrent = { ...putsOf(all), ...worksOf(variants, (put, count) => put(keyOf(count))) };
+  return { readable, all, concurrent };
 }
 
 async function stopAll(peers: Record<string, Peer>): Promise<void> {

@@ -18,7 +18,15 @@ import { type Test, t } from "../tap.js";
 
 type Kind = { open(t: Test): Promise<Engine>; has: (keyof Capabilities)[]; skip?: string | false };
 
-const OF_CLUSTERS: Kind["has"] = ["commitDelayMs", "constraints", "count", "files", "listKeys", "turns"];
+const OF_CLUSTERS: Kind["has"] = [
+  "commitDelayMs",
+  "constraints",
+  "count",
+  "files",
+  "listKeys",
+  "maxBatchEntries",
+  "turns",
+];
 const OF_SQL: Kind["has"] = [
   "commitInBranch",
   "export",
@@ -27,6 +35,7 @@ const OF_SQL: Kind["has"] = [
   "hasTables",
   "jobStore",
   "lockTurn",
+  "maxBatchEntries",
   "forgetsAborts",
   "participants",
 ];
@@ -46,7 +55,7 @@ const KINDS: Record<string, Kind> = {
     },
   },
   etcd: {
-    has: ["expiresByClientClocks", "export", "files", "requireFit", "sortsReverseScans"],
+    has: ["expiresByClientClocks", "export", "files", "maxBatchEntries", "requireFit", "sortsReverseScans"],
     skip: NO_ETCD,
     async open(t) {
       const server = await EtcdServer.start();

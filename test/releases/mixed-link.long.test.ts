@@ -68,6 +68,13 @@ t.test("old and new clients with old and new servers", { skip: NO_HISTORY }, asy
   t.equal(await answersOf(HERE, newServer), expected, "a new client with a new server");
 });
 
+t.test("an old server gets concurrent writes one by one", { skip: NO_HISTORY }, async (t) => {
+  await using app = await connect((await serverOf(t, await releasedPackage())).url);
+  const results = await Promise.all(Array.from({ length: 20 }, (_, index) => app.put(`key/${index}`, index)));
+  t.same(new Set(results.map(({ outcome }) => outcome)), new Set(["committed"]));
+  t.equal(new Set(results.map(({ txn }) => txn)).size, 20, "its validators cannot refuse a batch");
+});
+
 t.test("a busy client loses no call over a restart of either server", { skip: NO_HISTORY }, async (t) => {
   for (const folder of [await releasedPackage(), HERE]) {
     const { url, data, server, ended } = await serverOf(t, folder);

@@ -10,7 +10,7 @@ import { type Method, type Parts, partsFrom } from "./table.js";
 /** The calls that are not one request with one response. */
 type Streams = Pick<Cluster, "close" | "backup"> & Pick<Cluster["tracing"], "observe" | "record">;
 
-type OwnCapabilities = Pick<Capabilities, "commitDelayMs" | "jobStore">;
+type OwnCapabilities = Pick<Capabilities, "commitDelayMs" | "jobStore" | "maxBatchEntries">;
 
 export class DelegatingEngine implements ClusterEngine {
   readonly name: string = "a cluster";

@@ -241,6 +241,12 @@ export class Assembly {
     };
   }
 
+  /** Validators, people who step through transactions, crash points, injected faults and recordings see single writes. */
+  takesBatches(): boolean {
+    const { isStepped, isObserved } = this.#facts();
+    return !isStepped && !isObserved && !this.validators.areSet;
+  }
+
   #gateOf(): WriteGate {
     const { shape } = this.#parts;
     const isAwaited = (node: NodeId): boolean => !this.router.isUp(node) && isBeingRepaired(node, this.repairs.tasks);
@@ -252,7 +258,8 @@ export class Assembly {
       barrier: this.#barrier,
       ballots: () => this.validators.ballots,
       underRepair: () => (shape.membership === "all" ? shape.replicas.find(isAwaited) : undefined),
-      onBegin: () => this.tracing.noteBegin(),
+      takesBatches: () => this.takesBatches(),
+      onBegin: (writes) => this.tracing.noteBegin(writes),
     });
   }
 

@@ -2,10 +2,11 @@
 
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Doubts } from "../../api/in-doubt.js";
-import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
+import { DEFAULT_DEADLINE_MS, LIMITS } from "../../api/limits.js";
 import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
+import { isTraced } from "../../diagnostics/tracing.js";
 import { lacksOnlyCoordinator, refuse, resultOfEarlier } from "../../encoding/results.js";
 import type { ContentOf } from "../../validation/file-operations.js";
 import { checkId } from "../../validation/transactions.js";
@@ -55,6 +56,8 @@ export class EmbeddedEngine implements ClusterEngine {
       turns,
       count: (...args) => this.#count(...args),
       listKeys: (...args) => this.#inner.sharing.keys(...args),
+      // The span of a commit belongs to the trace of one caller.
+      maxBatchEntries: () => (this.#inner.takesBatches() && !isTraced() ? LIMITS.lightOperations : 0),
       commitDelayMs: pausesMs("3pc", parts.distance),
     };
   }

@@ -144,7 +144,7 @@ export class Runner {
     // No other coordinator can have run a new id.
     if (result.outcome === "aborted" && !write.hasNewId && (await this.#options.mayBeOverruled(result.why)))
       result = { outcome: "unknown", txn: write.txn, why: { code: "unavailable", detail: ISOLATED } };
-    tally.note(result, performance.now() - beganAt);
+    tally.note(result, performance.now() - beganAt, write.batchSize);
     return result;
   }
 }
@@ -161,11 +161,12 @@ function writeOf(
   asksFor: Write["asksFor"],
   deadline: Deadline,
 ): Write {
-  const { operations, checks, decider } = transaction;
+  const { operations, checks, decider, batchSize } = transaction;
   const protocol = protocolOf(transaction, shape);
   const namesProtocol = transaction.protocol !== undefined;
   const write: Write = { txn, operations, checks, deadline, protocol, namesProtocol, hasNewId, asksFor };
   if (decider !== undefined) write.decider = decider;
+  if (batchSize !== undefined) write.batchSize = batchSize;
   return write;
 }
 

@@ -7,12 +7,14 @@
  */
 
 import type { Millis, NodeId, TxnId } from "../../../actors/transaction.js";
+import type { Why } from "../../api/errors.js";
 import type { Result } from "../../api/operations.js";
 import { CANCELLED } from "../../async/abort-signals.js";
 import { Admission } from "../../async/admission.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { poll } from "../../async/polling.js";
 import { notBegun } from "../../encoding/results.js";
+import { shownSubject } from "../../encoding/user-keys.js";
 import { MIB, shareOfMemory } from "../../support/machine-memory.js";
 import { bytesOfEntries } from "../../validation/transaction-size.js";
 import { inSendOrder } from "../first-sends.js";
@@ -42,8 +44,9 @@ export type WriteGateOptions = {
   ballots(): BallotBox;
   /** Returns a replica that must vote, and is down until its repair has ended. */
   underRepair(): NodeId | undefined;
-  /** Is called for each transaction, before anything is sent to a node. */
-  onBegin(): void;
+  takesBatches(): boolean;
+  /** Is called for each transaction with the number of its writes, before anything is sent to a node. */
+  onBegin(writes: number | undefined): void;
 };
 
 export class WriteGate implements RouterListener {
@@ -68,11 +71,23 @@ export class WriteGate implements RouterListener {
     // 1. VOTE9. A repeated send waits for the first one, whose votes this process may still be counting.
     return inSendOrder(write.txn, write.hasNewId, write.deadline, (isFirst) => {
       write.hasNewId = isFirst;
+      const refusal = write.batchSize === undefined ? undefined : this.#refusalOfBatch(write);
+      if (refusal) return notBegun(write.txn, refusal);
       // 2. A repair ends. The write would abort, and its id with it. A transaction that holds votes or a database's locks goes on.
       const mayWait = write.asksFor === "commit" && write.decider === undefined && !this.#voted.has(write.txn);
       const node = mayWait ? this.#options.underRepair() : undefined;
       return node === undefined ? this.#afterRepair(write, signal) : this.#awaitRepair(node, write, signal);
     });
+  }
+
+  /** A batch does not wait for one of its keys, because its other writes would wait too. Its sender then sends them again. */
+  #refusalOfBatch({ operations, hasNewId }: Write): Why | undefined {
+    const { takesBatches, turns } = this.#options;
+    if (!takesBatches()) return { code: "vetoed", detail: "the cluster takes no batches of writes at present" };
+    if (!hasNewId) return undefined;
+    const key =
+      turns.disturbed({ operations, checks: [] }) ?? operations.find(({ key }) => this.#additions.has(key))?.key;
+    return key === undefined ? undefined : { code: "conflict", ...shownSubject(key) };
   }
 
   async #awaitRepair(node: NodeId, write: Write, signal: AbortSignal | undefined): Promise<Result> {
@@ -139,7 +154,7 @@ export class WriteGate implements RouterListener {
 
   async #send(write: Write): Promise<Result> {
     const ballots = this.#options.ballots();
-    if (write.asksFor === "commit") this.#options.onBegin();
+    if (write.asksFor === "commit") this.#options.onBegin(write.batchSize);
     ballots.begin(write.txn);
     try {
       // 7. Additions to one key wait for each other, and commit as a batch. 8. The dispatcher waits for a node whose backlog is full.

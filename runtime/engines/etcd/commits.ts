@@ -138,7 +138,7 @@ export class EtcdCommits {
     for (let tries = 1; ; tries += 1) {
       const { txn } = named;
       const tried = await this.#try({ ...checked, txn, begunAt, digest, leases, until, isAgain: tries > 1, doubt });
-      const isLast = performance.now() >= until;
+      const isLast = isLastTry(checked, tries, until);
       const ending = { txn, operations: checked.operations, checks: checked.checks, begunAt, until, doubt };
       if (tried === undefined && !isLast) await sleep(Math.random() * PAUSE_MS);
       else if (tried === undefined || !("why" in tried) || tried.why !== ASLEEP) {
@@ -305,6 +305,11 @@ export class EtcdCommits {
 /** Recovery may have rolled back the participants of such a transaction. An idempotency key does not depend on a lease. */
 function isTiedToLease({ id, decision }: FileTransaction, life: Life): boolean {
   return id !== undefined && (life.hasMade(id) || decision !== undefined);
+}
+
+/** The second try of a batch has read its keys anew. If it fails too, a key is contended, and must not delay the other writes. */
+function isLastTry({ batchSize }: FileTransaction, tries: number, until: number): boolean {
+  return performance.now() >= until || (batchSize !== undefined && tries > 1);
 }
 
 function restOf(until: number): number {

@@ -27,7 +27,7 @@ import { entriesOf } from "./export.js";
 import { etcdFiles } from "./files.js";
 import { Life } from "./heartbeat.js";
 import { SCOPE } from "./key-layout.js";
-import { requireFit } from "./limits.js";
+import { requireFit, STEPS_MOST } from "./limits.js";
 import { Moments } from "./reads.js";
 import { History, placeOf } from "./restore-detection.js";
 import { Known } from "./version-cache.js";
@@ -103,6 +103,8 @@ export class EtcdEngine implements Engine {
     this.capabilities = {
       participants,
       files: this.#files.traffic,
+      // A delete takes two steps, and the outcome takes one.
+      maxBatchEntries: () => STEPS_MOST / 2 - 1,
       sortsReverseScans: true,
       expiresByClientClocks: true,
       export: { scope: async () => parts.scope, entries: () => entriesOf(parts.etcd) },

@@ -17,7 +17,7 @@ import { checkPrefix } from "../../validation/keys.js";
 import { checkSnapshot, scanOf } from "../../validation/reads.js";
 import { checkForce, checkLimit, checkNode, checkPlan, checkReadOptions } from "../../validation/requests.js";
 import { checkTraceQuery } from "../../validation/traces.js";
-import { checkId, OPTION_FIELDS, requireObject } from "../../validation/transactions.js";
+import { BATCH_SIZE, checkId, OPTION_FIELDS, requireObject } from "../../validation/transactions.js";
 import { checkRule } from "../../validation/validators.js";
 import { checkChanges } from "../../validation/watches.js";
 import { type ArgumentKind, CALLS, type Method } from "../calls/table.js";
@@ -139,8 +139,9 @@ function writeRule(rule: unknown): unknown {
 }
 
 function readTransactOptions(options: unknown = {}): TransactOptions {
-  const record = requireObject(options, "the options", OPTION_FIELDS);
-  return (record.checks === undefined ? record : { ...record, checks: readEntries(record.checks) }) as TransactOptions;
+  const { batchSize, ...record } = requireObject(options, "the options");
+  if (record.checks !== undefined) record.checks = readEntries(record.checks);
+  return requireObject(batchSize ? { ...record, [BATCH_SIZE]: batchSize } : record, "the options", OPTION_FIELDS);
 }
 
 /** A value of a caller from the text or bytes that crossed. */

@@ -4,7 +4,7 @@ import type { Cluster } from "../../api/cluster/cluster.js";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { ERRORS } from "../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
+import { DEFAULT_DEADLINE_MS, LIMITS } from "../../api/limits.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
@@ -69,6 +69,7 @@ export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
     };
     super(parts, streams, {
       commitDelayMs,
+      maxBatchEntries: () => LIMITS.lightOperations,
       jobStore: (keys, outages) => new KeyJobStore(keys, outages, new RemoteDispatcher(parts.jobs, outages)),
     });
   }

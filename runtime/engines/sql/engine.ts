@@ -28,6 +28,9 @@ import { SqlKeys } from "./keys.js";
 import { placeOf } from "./positions.js";
 import { TurnLocks } from "./turn-locks.js";
 
+/** PostgreSQL has room for 64 locks for each connection by default, and each key takes one. */
+const MAX_BATCH_ENTRIES = 64;
+
 export type SqlOptions = {
   log?: Log | undefined;
   /** Whether nothing is created in a database before the first write, for commands that only read. */
@@ -77,6 +80,7 @@ export class SqlEngine implements Engine {
       functionFiles: (current) => files.forFunction(current),
       lockTurn: (wanted) => (this.#isClosed ? undefined : this.#turnLocks.take(wanted)),
       forgetsAborts: true,
+      maxBatchEntries: () => MAX_BATCH_ENTRIES,
       commitInBranch: (branches, operations, checks, changes) =>
         files.commit(operations, { checks }, (checked) => keys.commitWith(branches, checked, changes)),
       jobStore: (access, outages) => new TableJobStore(jobs, access, outages),

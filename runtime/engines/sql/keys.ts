@@ -46,6 +46,8 @@ const WAITING_JOBS = hiddenKey(["waiting"]);
 const PAUSE_MS = 20;
 /** The backoff after a standby has answered. Each attempt opens a new connection. */
 const STANDBY_MS = 100;
+/** How long a batch waits for the lock of one key. Its writes are then sent alone, and only one of them waits on. */
+const BATCH_LOCK_MS = 100;
 const EXPIRE_MS = 5000;
 const COPY_MS = 24 * 60 * 60 * 1000;
 
@@ -176,7 +178,7 @@ export class SqlKeys {
       if (result.outcome === "committed") return { ...result, txn };
       if (result.outcome === "aborted" && result.why.code === "repeated") return { outcome: "committed", txn };
       if (result.outcome === "aborted" && result.why.code === "id-reused") throw idReused(txn);
-      const backoffMs = backoffAfter(result);
+      const backoffMs = backoffAfter(result, checked.batchSize !== undefined);
       if (performance.now() + backoffMs + PAUSE_MS >= until) return { ...result, txn };
       await sleep(backoffMs);
     }
@@ -292,8 +294,15 @@ export class SqlKeys {
   }
 
   /** `id` is the id that the caller knows, which can be an idempotency key. */
-  async #commit(txn: string, keys: KeyCommit, leftMs: () => number, id = txn, request?: Request): Promise<Result> {
+  async #commit(
+    txn: string,
+    keys: KeyCommit,
+    leftMs: () => number,
+    id = txn,
+    request?: Request & Pick<FileTransaction, "batchSize">,
+  ): Promise<Result> {
     const branches = new Branches(this.#coordinator, txn, leftMs);
+    if (request?.batchSize) branches.lockMs = BATCH_LOCK_MS;
     this.#running.add(id);
     try {
       const result = withPosition(await commitDecidedByDatabase(branches, keys), keys);
@@ -357,8 +366,8 @@ export class SqlKeys {
 }
 
 /** Infinite for a result that is not retried. */
-function backoffAfter({ outcome, why }: Exclude<Result, { outcome: "committed" }>): number {
-  if (outcome === "aborted" && why.code === "conflict") return Math.random() * PAUSE_MS;
+function backoffAfter({ outcome, why }: Exclude<Result, { outcome: "committed" }>, isBatch: boolean): number {
+  if (outcome === "aborted" && why.code === "conflict" && !isBatch) return Math.random() * PAUSE_MS;
   return outcome === "aborted" && reasonOf(why) === "standby" ? STANDBY_MS : Number.POSITIVE_INFINITY;
 }
 

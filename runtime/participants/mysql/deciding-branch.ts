@@ -47,11 +47,11 @@ export class MysqlDecidingBranch extends AdapterBranch<object> implements Decidi
    * First rolls back what the last user of the connection has left open. Without `autocommit`, what a transaction function does after
    * a deadlock, which rolls back everything, cannot commit by itself.
    */
-  async begin({ isolation, deadlineMs }: BranchOptions): Promise<void> {
+  async begin({ isolation, deadlineMs, lockMs }: BranchOptions): Promise<void> {
     const { connection } = this.#parts;
     const kept = "@ayes_began = unix_timestamp(), @ayes_autocommit = @@autocommit, autocommit = 0";
     const isolate = isolation ? [`set transaction isolation level ${isolation}`] : [];
-    const settings = `${limit(connection, deadlineMs)}, ${kept}`;
+    const settings = `${limit(connection, deadlineMs, lockMs)}, ${kept}`;
     connection.guarded.noteDeadline(deadlineMs);
     await connection.send(["rollback", settings, ...isolate, "start transaction", `savepoint ${MARK}`]);
     connection.guarded.examineAll(requireNoCommit);

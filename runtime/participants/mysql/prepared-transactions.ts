@@ -32,13 +32,13 @@ const WRITES = `(select sum(variable_value) from information_schema.session_stat
 export async function begin(
   connection: Connection,
   branch: NamedBranch,
-  { isolation, deadlineMs }: BranchOptions,
+  { isolation, deadlineMs, lockMs }: BranchOptions,
 ): Promise<void> {
   const lock = `'${lockOf(branch)}'`;
   const hold = `set @ayes_lock = if(is_used_lock(${lock}) <=> connection_id(), 1, get_lock(${lock}, 0)), @ayes_writes = null`;
   const isolate = isolation ? [`set transaction isolation level ${isolation}`] : [];
   connection.guarded.noteDeadline(deadlineMs);
-  await connection.send([hold, limit(connection, deadlineMs), ...isolate, `xa start ${xidOf(branch)}`]);
+  await connection.send([hold, limit(connection, deadlineMs, lockMs), ...isolate, `xa start ${xidOf(branch)}`]);
   if (!connection.isMariadb) return;
   connection.guarded.noteBeforeReading(() => connection.ask(`set @ayes_writes = ${WRITES}`));
 }

@@ -211,7 +211,7 @@ async function askEach(ask: Ask, texts: readonly string[]): Promise<readonly Row
 }
 
 /** The timeouts that end a transaction at its deadline. For the wait for a row's lock, zero does not mean "no limit". */
-function timeoutsOf({ isMariadb }: Product, deadlineMs: number): [name: string, value: string][] {
+function timeoutsOf({ isMariadb }: Product, deadlineMs: number, lockMs?: number): [name: string, value: string][] {
   const milliseconds = Math.max(1, Math.ceil(deadlineMs));
   const seconds = Math.ceil(milliseconds / 1000);
   const atMost = (name: string, most: number, isZeroUnlimited = false): [string, string] => [
@@ -219,7 +219,7 @@ function timeoutsOf({ isMariadb }: Product, deadlineMs: number): [name: string, 
     `if(@@${name} between ${isZeroUnlimited ? 0.000001 : 0} and ${most}, @@${name}, ${most})`,
   ];
   const whole = ([name, value]: [string, string]): [string, string] => [name, `cast(${value} as unsigned)`];
-  const locks = whole(atMost("innodb_lock_wait_timeout", Math.ceil(lockMsOf(milliseconds) / 1000)));
+  const locks = whole(atMost("innodb_lock_wait_timeout", Math.ceil((lockMs ?? lockMsOf(milliseconds)) / 1000)));
   // The last setting closes the connection of a frozen process, which releases its locks.
   if (isMariadb) {
     const idle = whole(atMost("idle_transaction_timeout", seconds, true));
@@ -231,8 +231,8 @@ function timeoutsOf({ isMariadb }: Product, deadlineMs: number): [name: string, 
 }
 
 /** Shortens the timeouts. User variables keep the former values and the new ones. */
-export function limit(product: Product, deadlineMs: number): string {
-  const assignments = timeoutsOf(product, deadlineMs).map(
+export function limit(product: Product, deadlineMs: number, lockMs?: number): string {
+  const assignments = timeoutsOf(product, deadlineMs, lockMs).map(
     ([name, value]) => `@ayes_${name} = @@${name}, @ayes_set_${name} = ${value}, ${name} = ${value}`,
   );
   return `set ${assignments.join(", ")}`;

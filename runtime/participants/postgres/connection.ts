@@ -142,7 +142,7 @@ export async function beginIn<Handle>(
   const leftMs = Math.min(Math.max(1, Math.ceil(options.deadlineMs)), LONGEST_MS);
   const beginAs = ({ role }: { role: string }): Promise<Begun<Handle>> =>
     database.begin(
-      { ...settingsOf(txn, leftMs), ...(options.isOwn && { role }), ...options.settings },
+      { ...settingsOf(txn, leftMs, options.lockMs), ...(options.isOwn && { role }), ...options.settings },
       { ...options, deadlineMs: leftMs },
     );
   const { facts } = database;
@@ -231,9 +231,9 @@ export const LEAVE_STANDBY = "select pg_terminate_backend(pg_backend_pid())::tex
 /** What is set for one transaction alone. */
 export type Settings = Readonly<Record<string, string | number>>;
 
-function settingsOf(txn: string, leftMs: number): Settings {
+function settingsOf(txn: string, leftMs: number, lockMs = lockMsOf(leftMs)): Settings {
   return {
-    lock_timeout: lockMsOf(leftMs),
+    lock_timeout: lockMs,
     statement_timeout: leftMs,
     idle_in_transaction_session_timeout: leftMs + STOPPED_MS,
     "ayes.txn": txn,

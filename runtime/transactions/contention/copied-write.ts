@@ -7,7 +7,8 @@ import type { Check, Operation, TransactOptions } from "../../api/operations.js"
 import { Encoded, encodeValue } from "../../encoding/values.js";
 import { copyOfArgument } from "../../support/copied-arguments.js";
 
-export type Write = { operations: Operation[]; options: TransactOptions };
+/** `size` is that of the copied values. */
+export type Write = { operations: Operation[]; options: TransactOptions; size: number };
 
 /** Returns undefined for a write that is not valid or too large. The engine says what is wrong with it. */
 export function copiedWrite(operations: readonly Operation[], options: TransactOptions = {}): Write | undefined {
@@ -20,18 +21,19 @@ export function copiedWrite(operations: readonly Operation[], options: TransactO
   };
   const copy = <Entry extends Operation | Check>(entry: Entry): Entry => {
     const { key, value, content, range } = entry as Record<string, unknown>;
-    return {
-      ...entry,
-      ...(Array.isArray(key) && { key: [...key] }),
-      ...(typeof value === "object" && value !== null && { value: new Encoded(copyOfValue(value)) }),
-      ...(content !== undefined && { content: isUint8Array(content) ? copyOfValue(content) : copyOfArgument(content) }),
-      ...(range !== undefined && { range: copyOfArgument(range) }),
-    };
+    const copied: Record<string, unknown> = { ...entry };
+    if (Array.isArray(key)) copied.key = [...key];
+    if (value !== undefined) copied.value = new Encoded(copyOfValue(value));
+    if (content !== undefined) copied.content = isUint8Array(content) ? copyOfValue(content) : copyOfArgument(content);
+    if (range !== undefined) copied.range = copyOfArgument(range);
+    return copied as Entry;
   };
   try {
     if (typeof options !== "object" || Array.isArray(options)) return undefined;
-    const { checks } = options;
-    return { operations: operations.map(copy), options: { ...options, ...(checks && { checks: checks.map(copy) }) } };
+    const copied = { operations: operations.map(copy), options: { ...options }, size: 0 };
+    if (options.checks) copied.options.checks = options.checks.map(copy);
+    copied.size = LIMITS.transactionBytes - room;
+    return copied;
   } catch {
     return undefined;
   }

@@ -3,7 +3,7 @@
  * A write whose turn does not come while it has enough time left is aborted. A write whose key another client has locked waits in that key's queue.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { isHiddenKey, isWithin } from "../../../actors/data/key-order.js";
 import type { KeyRange } from "../../../actors/transaction.js";
 import { AyesError, type Why } from "../../api/errors.js";
@@ -16,11 +16,13 @@ import { KeyedQueue, type Place } from "../../async/keyed-queue.js";
 import { newId } from "../../encoding/ids.js";
 import { shownSubject } from "../../encoding/user-keys.js";
 import type { Engine } from "../../engines/engine.js";
+import { HotKeys } from "../../engines/hot-keys.js";
 import { GENERATED_ID, headerKeyIn, withIdAdvice } from "../../engines/idempotency.js";
 import { retryBackoffMs } from "../../engines/retries.js";
 import { tryOr } from "../../support/thrown-values.js";
 import { checkOptions } from "../../validation/transactions.js";
-import { copiedWrite } from "./copied-write.js";
+import { NO_ROOM, withinBudget, writesHiddenKey } from "../write-budget.js";
+import { type Write as CopiedWrite, copiedWrite } from "./copied-write.js";
 import type { KeyedWrites } from "./keyed-writes.js";
 import { type SlowWrite, SlowWrites } from "./slow-writes.js";
 import { TurnTaking } from "./turn-taking.js";
@@ -81,17 +83,23 @@ export class WriteOrder {
   ): Promise<Result> {
     const copy = this.#isEnabled ? copiedWrite(given, how) : undefined;
     if (!copy) return this.#engine.transact(given, withChecks(how, ownChecks));
+    const send = (): Promise<Result> => this.#sendCopy(copy, ownChecks);
+    if (writesHiddenKey(copy.operations[0])) return send();
+    return withinBudget(copy.size, send) ?? setImmediate(refused(copy.options, NO_ROOM));
+  }
+
+  #sendCopy(copy: CopiedWrite, ownChecks: readonly Check[]): Promise<Result> {
     const { operations } = copy;
     const options = withChecks(copy.options, ownChecks) as TransactOptions;
-    const { id, ...others } = copy.options;
-    const mayWait = this.#orders(id !== undefined && others.retry === true ? others : copy.options);
+    const { id, retry } = copy.options;
+    const mayWait = this.#orders(copy.options, id !== undefined && retry !== true);
     const subjects = mayWait ? tryOr(undefined, () => subjectsOf(operations)) : undefined;
     if (!subjects) return this.#engine.transact(operations, options);
     if (id !== undefined) return this.#sendOnce(operations, this.#enter(subjects, options));
     // Only an engine with queues for keys commits concurrent additions together. In the others they conflict.
     const onlyAdds = this.#engine.capabilities.turns !== undefined && operations.every(({ op }) => op === "add");
     const write = this.#enter(subjects, options, onlyAdds);
-    return this.#inTurn(write, (deadline) => this.#commit(operations, options, deadline));
+    return this.#inTurn(write, operations);
   }
 
   /** Orders a write of one key that commits in another way. `run` gets the options with the rest of the deadline. */
@@ -107,7 +115,7 @@ export class WriteOrder {
   async transactLater(key: string, prepare: () => Promise<Operation>, given?: TransactOptions): Promise<Result> {
     const signal = checkOptions(given).signal as AbortSignal | undefined;
     const { options = {} } = copiedWrite([], given) ?? {};
-    if (signal?.aborted) return cancelled(options);
+    if (signal?.aborted) return refused(options);
     const prepared = deferred<Operation | undefined>();
     const start = (): Promise<Operation | undefined> => {
       this.#preparing.add(prepared);
@@ -116,7 +124,7 @@ export class WriteOrder {
     };
     if (this.#orders(options)) return this.#inOrderLater(key, options, start, () => prepared.resolve(undefined));
     const operation = await start();
-    return operation ? this.#advised(this.#engine.transact([operation], options), given) : cancelled(options);
+    return operation ? this.#advised(this.#engine.transact([operation], options), given) : refused(options);
   }
 
   /** Waits for the earlier writes to a range. Resolves with the reason if they do not end in time. Returns undefined if there are none. */
@@ -154,10 +162,10 @@ export class WriteOrder {
     const remove = this.#slow.add(slow, subjects);
     try {
       const operation = await start();
-      if (!operation) return write.winner === undefined ? cancelled(options) : overtaken(write);
+      if (!operation) return write.winner === undefined ? refused(options) : overtaken(write);
       if (slow.state === "overtaken") write.place = this.#enter(subjects, options).place;
       slow.state = "ready";
-      return await this.#inTurn(write, (deadline) => this.#commit([operation], options, deadline), remove);
+      return await this.#inTurn(write, [operation], remove);
     } finally {
       remove();
       write.place.leave();
@@ -165,17 +173,19 @@ export class WriteOrder {
   }
 
   /** Whether a write says nothing of what must hold, and may be sent again under another id. */
-  #orders({ id, retry, checks, decision, deadlineMs = 1, signal }: TransactOptions): boolean {
+  #orders(options: TransactOptions, isNamed = options.id !== undefined): boolean {
+    const { retry, checks, decision, deadlineMs = 1, signal } = options;
     const hasDeadline = typeof deadlineMs === "number" && deadlineMs > 0 && deadlineMs <= LIMITS.deadlineMs;
     const isValid = hasDeadline && (signal === undefined || tryOr(undefined, () => checkSignal(signal)) !== undefined);
-    const mayWait = this.#isEnabled && isValid && id === undefined && retry !== false && decision === undefined;
+    const mayWait = this.#isEnabled && isValid && !isNamed && retry !== false && decision === undefined;
     return mayWait && (checks === undefined || (Array.isArray(checks) && checks.length === 0));
   }
 
   #enter(subjects: Subjects, options: TransactOptions, onlyAdds = false): Write {
-    const own = new Set([...subjects.written, ...subjects.sources]);
-    const folders = [...new Set(subjects.folders)].filter((key) => !own.has(key));
-    const place = onlyAdds ? this.#queue.enter([], [...own]) : this.#queue.enter([...own], folders);
+    const { written, sources, folders } = subjects;
+    const own = written.length === 1 && sources.length === 0 ? written : [...new Set([...written, ...sources])];
+    const shared = folders.length === 0 ? folders : [...new Set(folders).difference(new Set(own))];
+    const place = onlyAdds ? this.#queue.enter([], own) : this.#queue.enter(own, shared);
     return { subjects, options, number: place.number, place, onlyAdds };
   }
 
@@ -190,8 +200,8 @@ export class WriteOrder {
     }
   }
 
-  /** `onEnd` runs before the next write gets its turn. */
-  async #inTurn(write: Write, send: Send, onEnd?: () => void): Promise<Result> {
+  /** `work` is the operations to commit, or commits in its own way. `onEnd` runs before the next write gets its turn. */
+  async #inTurn(write: Write, work: Operation[] | Send, onEnd?: () => void): Promise<Result> {
     const { subjects, options, number, onlyAdds } = write;
     const deadline = new Deadline(options.deadlineMs ?? DEFAULT_DEADLINE_MS);
     try {
@@ -203,7 +213,7 @@ export class WriteOrder {
       if (write.winner !== undefined) return overtaken(write);
       if (this.#slow.hasEarlier(subjects.sources, number)) return aborted(late(write));
       const sentAt = performance.now();
-      const result = await send(deadline);
+      const result = await (Array.isArray(work) ? this.#commit(work, write, deadline) : work(deadline));
       this.#service.note(performance.now() - sentAt);
       if (result.outcome === "unknown") this.#unknown.add(result.txn, subjects.written, onlyAdds);
       if (hasReplaced(result, subjects)) this.#slow.replaceEarlier(subjects.written, number, result.txn);
@@ -234,17 +244,35 @@ export class WriteOrder {
     return deadline.patienceMs(this.#service.ms) > 0 ? undefined : late(write);
   }
 
-  async #commit(operations: Operation[], options: TransactOptions, deadline: Deadline): Promise<Result> {
+  /** Most writes meet no contention, and need no turn. */
+  #commit(operations: Operation[], { subjects, options }: Write, deadline: Deadline): Promise<Result> {
+    if (subjects.written.some(this.#isHot)) return this.#contend(operations, options, deadline);
+    return this.#engine
+      .transact(operations, withDeadline(options, deadline))
+      .then((result) => (result.outcome === "aborted" ? this.#contend(operations, options, deadline, result) : result));
+  }
+
+  readonly #isHot = (key: string): boolean => {
+    const { turns } = this.#engine.capabilities;
+    return turns !== undefined && HotKeys.of(turns).has(key);
+  };
+
+  /** `first` is the result of an attempt that was made without a turn. */
+  async #contend(
+    operations: Operation[],
+    options: TransactOptions,
+    deadline: Deadline,
+    first?: Result,
+  ): Promise<Result> {
     const taking = new TurnTaking(this.#engine.capabilities.turns);
     const patienceMs = (): number => deadline.patienceMs();
     try {
-      const entering = taking.enter(operations, [], patienceMs() / 2);
+      const entering = first ? undefined : taking.enter(operations, [], patienceMs() / 2);
       if (entering instanceof Promise) await unlessAborted(options.signal, entering, () => undefined);
-      return await taking.send(
-        () => this.#engine.transact(operations, withDeadline(options, deadline)),
-        [],
-        patienceMs,
-      );
+      const sent = first ? [first] : [];
+      const send = async (): Promise<Result> =>
+        sent.pop() ?? this.#engine.transact(operations, withDeadline(options, deadline));
+      return await taking.send(send, [], patienceMs);
     } finally {
       taking.leave();
     }
@@ -269,8 +297,8 @@ function aborted(why: Why): Result {
 }
 
 /** An earlier call with the same idempotency key may have committed. */
-function cancelled({ id }: TransactOptions): Result {
-  return id === undefined ? aborted(CANCELLED) : { outcome: "unknown", txn: id, why: CANCELLED };
+function refused({ id }: TransactOptions, why: Why = CANCELLED): Result {
+  return id === undefined ? aborted(why) : { outcome: "unknown", txn: id, why };
 }
 
 function late({ subjects, options: { deadlineMs = DEFAULT_DEADLINE_MS } }: Write): Why {

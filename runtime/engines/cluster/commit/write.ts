@@ -21,6 +21,7 @@ export type Write = Pick<Begin, "txn" | "operations" | "checks" | "date"> &
     asksFor: "commit" | "votes";
     /** The name and the scope of the deciding database. */
     decider?: string;
+    batchSize?: number;
   };
 
 /** What the variants work with. */

@@ -72,6 +72,11 @@ export class AdditionLine<Of extends Asked> {
     return this.#waiting.length;
   }
 
+  /** Whether a write of this key would have to wait. */
+  has(key: Key): boolean {
+    return this.#wanted.has(key);
+  }
+
   run(asked: Of): Promise<Result> {
     const isAddition = asked.operations.some(({ op }) => op === "add") && this.#commits.holdsKeys(asked);
     const isMeant = isAddition || asked.operations.some(({ key }) => this.#wanted.has(key));

@@ -81,9 +81,9 @@ export class Tracer implements Tracing {
     this.#observers.clear();
   }
 
-  /** Counts a transaction before it is sent to the nodes, so that they stop tracing before a burst reaches them. */
-  noteBegin(): void {
-    this.#begun += 1;
+  /** Counts the writes of a transaction before it is sent to the nodes, so that they stop tracing before a burst reaches them. */
+  noteBegin(writes = 1): void {
+    this.#begun += writes;
     if (this.#begun * this.#share > BURST) this.#pace();
   }
 

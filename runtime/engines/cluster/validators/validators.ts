@@ -84,6 +84,11 @@ export class Validators {
     return report?.validator ?? this.#ruling(name);
   }
 
+  /** Whether any node has a rule other than `always`. */
+  get areSet(): boolean {
+    return this.#options.supervisor.children().some(({ spec: { validator = ALWAYS } }) => validator.rule !== "always");
+  }
+
   /** Drops the rule of a node that has left: it is not for a new one of its name. */
   forget(node: NodeId): void {
     this.#functions.delete(node);

@@ -7,6 +7,7 @@ import type { OutcomeAnswer, TransactOptions } from "../../../api/operations.js"
 import type { ReturningStore } from "../../../api/store.js";
 import { sha256 } from "../../../encoding/file-contents.js";
 import { lacksOnlyCoordinator } from "../../../encoding/results.js";
+import { SENDER } from "../../../engines/batches/batch.js";
 import { FROM_HEADER, type HeaderKey } from "../../../engines/idempotency.js";
 import type { Request } from "./request.js";
 
@@ -33,10 +34,11 @@ export function idempotencyKeyOf(request: Request): HeaderKey | undefined {
   return keyOfClient(request, isId ? key : sha256(Buffer.from(key, "latin1")).toString("hex"));
 }
 
-/** An `id` in the request wins over the header. */
+/** An `id` in the request wins over the header. A write without either may share a batch with other writes of its token. */
 export function withIdempotencyKey(request: Request, options: TransactOptions, ignoresChecks = false): TransactOptions {
   const header = options.id === undefined ? idempotencyKeyOf(request) : undefined;
-  return header ? { ...options, id: header.key, ...{ [FROM_HEADER]: { ...header, ignoresChecks } } } : options;
+  if (!header) return { ...options, ...{ [SENDER]: tokens.get(request.env.incoming) ?? "" } };
+  return { ...options, id: header.key, ...{ [FROM_HEADER]: { ...header, ignoresChecks } } };
 }
 
 /** The outcome of a transaction id, or else of the request that has used it as an idempotency key. */

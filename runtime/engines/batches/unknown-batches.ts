@@ -1,0 +1,91 @@
+/**
+ * Answers for a write whose batch has an unknown outcome. Its caller must not get the id of the batch: if the caller repeated its own
+ * write under that id, `outcome` would tell the other callers that their writes have committed. So each write gets an id of its own, which
+ * consists of the id of the batch and a fingerprint of the write. Any process can resolve such an id.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { asAyesError, isTransient, type Why } from "../../api/errors.js";
+import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import { CANCELLED, unlessAborted } from "../../async/abort-signals.js";
+import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
+import { shownKey } from "../../encoding/user-keys.js";
+import { checkTransaction } from "../../validation/transactions.js";
+import type { Engine } from "../engine.js";
+import { idReused, sqlRecord } from "../idempotency.js";
+import { retryBackoffMs } from "../retries.js";
+
+const WRITE_ID = /^([0-9A-Z]{26})\.batch\.\d+$/;
+
+/** The reason of the batch may concern another write. */
+export const BATCH_ABORTED: Why = { code: "abandoned", detail: "the write was part of a batch that has aborted" };
+
+export function idInBatch(batch: string, operations: readonly Operation[], checks: readonly Check[] = []): string {
+  return `${batch}.batch.${sqlRecord.encode(checkTransaction(operations, { checks }))}`;
+}
+
+/** The id of the batch, if this is the id of one of its writes. */
+export function batchOf(id: unknown): string | undefined {
+  return typeof id === "string" && id.length > 26 ? WRITE_ID.exec(id)?.[1] : undefined;
+}
+
+export async function outcomeInBatch(engine: Engine, batch: string, txn: string): Promise<OutcomeAnswer> {
+  const { outcome } = await engine.outcome(batch);
+  if (outcome === "committed" || outcome === "undecided") return { outcome, txn };
+  const own = engine.capabilities.forgetsAborts ? await engine.outcome(txn) : undefined;
+  if (own && own.outcome !== "expired") return own;
+  return outcome === "aborted" ? { outcome, txn, why: BATCH_ABORTED } : { outcome, txn };
+}
+
+/** Answers a write that is sent again under its id. It writes only after an abort, and only in an engine that lets an aborted id run again. */
+export async function repeatInBatch(
+  engine: Engine,
+  batch: string,
+  operations: readonly Operation[],
+  options: TransactOptions,
+): Promise<Result> {
+  const { id: txn = "", deadlineMs, signal } = checkTransaction(operations, options);
+  if (txn !== idInBatch(batch, operations, options.checks))
+    return { outcome: "aborted", txn, why: { ...idReused(txn).why, detail: "the id belongs to a different write" } };
+  const deadline = new Deadline(deadlineMs);
+  const ended = await unlessAborted(signal, resolveBatch(engine, batch, operations, deadline), () => CANCELLED);
+  if (ended === "committed") return { outcome: ended, txn: batch };
+  if (ended !== "aborted") return { outcome: "unknown", txn, why: ended };
+  if (!engine.capabilities.forgetsAborts) return { outcome: ended, txn, why: BATCH_ABORTED };
+  return engine.transact(operations, { ...options, deadlineMs: deadline.deadlineMs });
+}
+
+/** Waits for the outcome of a batch, or resolves with the reason why it is still unknown. `operations` are those of one of its writes. */
+export async function resolveBatch(
+  engine: Engine,
+  batch: string,
+  operations: readonly Operation[],
+  deadline: Deadline,
+): Promise<"committed" | "aborted" | Why> {
+  const lookUp = async (): Promise<"committed" | "aborted" | Why> => {
+    const { outcome } = await engine.outcome(batch);
+    if (outcome === "committed" || outcome === "aborted") return outcome;
+    if (outcome === "not-found") await ruleOut(engine, batch, operations, deadline);
+    return { code: outcome === "expired" ? outcome : "blocked" };
+  };
+  for (let tries = 1; ; tries += 1) {
+    const ended = await within(
+      deadline.leftMs,
+      lookUp().catch((error: unknown) => asAyesError(error).why),
+    );
+    if (ended === TIMED_OUT) return { code: "timeout" };
+    const backoffMs = retryBackoffMs(tries);
+    if (typeof ended === "string" || !isTransient(ended, "seconds") || backoffMs >= deadline.patienceMs()) return ended;
+    await sleep(backoffMs);
+  }
+}
+
+/** A batch that the cluster has not seen could still arrive. A transaction that can only abort uses up its id. */
+function ruleOut(engine: Engine, id: string, operations: readonly Operation[], deadline: Deadline): Promise<Result> {
+  const key = shownKey(checkTransaction(operations).operations[0]?.key ?? "");
+  const checks: Check[] = [
+    { key, is: "exists" },
+    { key, is: "absent" },
+  ];
+  return engine.transact([{ op: "del", key }], { id, checks, deadlineMs: deadline.deadlineMs });
+}

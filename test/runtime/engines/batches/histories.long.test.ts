@@ -1,0 +1,82 @@
+/** Batches of plain writes and of transaction functions are strictly serializable, also while nodes are killed. */
+
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { checkHistory } from "../../../../cli/prove/history/check.js";
+import { HistoryRecorder, type Micro } from "../../../../cli/prove/history/history.js";
+import { readHistory } from "../../../../cli/prove/history/read.js";
+import type { ReturningStore, Value } from "../../../../runtime/client.js";
+import { killHard } from "../../../crash/kill-hard.js";
+import { connect, open, serve } from "../../../fixture.js";
+import { timeLimit } from "../../../limits.js";
+import { nextRandom } from "../../../random.js";
+import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
+import { onEveryEngine, times } from "./engines.js";
+
+const CLIENTS = 24;
+const KEYS = 400;
+const BATCHED_WRITES = 200;
+const anyKey = () => `k/${Math.floor(nextRandom() * KEYS)}`;
+
+/** Runs clients until enough of their writes have committed in batches, and `faults` has resolved. */
+async function judge(t: Test, apps: ReturningStore[], faults: Promise<unknown> = Promise.resolve()) {
+  const file = join(temporaryFolder(t), "history.jsonl");
+  const recorder = new HistoryRecorder(file);
+  const commits = new Set<string | undefined>();
+  let [requests, batched, isOver] = [0, 0, false];
+  const send = async (app: ReturningStore, client: number, value: number) => {
+    const [read, written] = [anyKey(), anyKey()];
+    if (value % 2 === 0) {
+      recorder.invoke(client, { f: "put", key: written, value });
+      return app.put(written, value);
+    }
+    const steps = (seen: Value): Micro[] => [
+      ["r", read, seen],
+      ["w", written, value],
+    ];
+    recorder.invoke(client, { f: "txn", value: steps(null) });
+    return app.transaction(async (t) => {
+      const { value: seen = null } = await t.get(read);
+      t.put(written, value);
+      return steps(seen);
+    });
+  };
+  const work = async (index: number) => {
+    const inTime = timeLimit("writes have shared batches");
+    for (let client = index; (!isOver || batched < BATCHED_WRITES) && inTime();) {
+      requests += 1;
+      const result = await send(apps[index % apps.length] as ReturningStore, client, requests);
+      if (result.outcome === "committed") {
+        recorder.ok(client, "value" in result ? result.value : undefined);
+        batched += Number(commits.has(result.txn));
+        commits.add(result.txn);
+      } else if (result.outcome === "aborted") recorder.fail(client);
+      else {
+        recorder.info(client);
+        client += CLIENTS;
+      }
+    }
+  };
+  await Promise.all([faults.finally(() => (isOver = true)), ...times(CLIENTS, work)]);
+  recorder.close();
+  t.same(checkHistory(await readHistory(file)).anomalies, []);
+  t.ok(batched >= BATCHED_WRITES, `${batched} of ${requests} writes have shared a commit`);
+}
+
+onEveryEngine("a history with batches", (t, app) => judge(t, [app]));
+
+t.test("a history with batches of two applications, while nodes are killed", async (t) => {
+  await using cluster = await open({ temporary: true, hosts: "processes", replicas: 2 });
+  const serving = await serve(cluster);
+  t.teardown(() => serving.close());
+  await using client = await connect(serving.url);
+  const kill = async () => {
+    for (const node of ["n1", "c1", "n2"]) {
+      await sleep(200 + 300 * nextRandom());
+      await killHard(await cluster.status(), node);
+      await cluster.put("is-back", node, { protocol: "2pc" });
+    }
+  };
+  await judge(t, [cluster, client], kill());
+});
