@@ -13,6 +13,8 @@ export const SENDER: unique symbol = Symbol("sender");
 
 /** The characters of the keys and values in a batch. A larger transaction saves nothing more, and delays the small writes in it. */
 const MAX_SIZE = 256 * 1024;
+/** A write with more operations and checks gains little from a batch. */
+const MAX_WRITE_ENTRIES = 64;
 /** A batch has the earliest deadline of its writes, so a write with a shorter one would cut the others short. */
 const MIN_DEADLINE_MS = 500;
 
@@ -62,7 +64,7 @@ function addEntry<Entry extends Operation | Check>(write: Write, entries: Entry[
   entries.push(isEncoded ? entry : { ...entry, value: new Encoded(value) });
   write.keys.push(key);
   write.size += key.length + (value?.length ?? 0);
-  return !isOwnKey(key) && write.size <= MAX_SIZE / 4;
+  return !isOwnKey(key) && write.size <= MAX_SIZE / 4 && write.keys.length <= MAX_WRITE_ENTRIES;
 }
 
 /** The options with which a write is sent alone. */
@@ -70,11 +72,12 @@ export function optionsOf({ checks, deadline }: Write): TransactOptions {
   return { checks, deadlineMs: deadline.deadlineMs };
 }
 
-export type Failure = Exclude<Result, { outcome: "committed" }> | { thrown: unknown };
+export type Ending = Result | { thrown: unknown };
 
 export class Batch {
   readonly writes: Write[] = [];
-  readonly ending = deferred<Result | Failure>();
+  /** Resolves with undefined if the batch is given up before it is sent. */
+  readonly ending = deferred<Ending | undefined>();
   readonly sender: unknown;
   /** The earliest deadline of its writes. */
   #deadline: Deadline;

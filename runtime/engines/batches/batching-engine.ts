@@ -3,10 +3,8 @@
  * that aborts has written nothing, so its writes are sent again, and only a write that was sent alone can fail for a reason of its own.
  */
 
-import { nextTick } from "node:process";
-import { setImmediate } from "node:timers/promises";
 import { ERRORS } from "../../api/error-codes.js";
-import { asAyesError, type Why } from "../../api/errors.js";
+import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import { Admission } from "../../async/admission.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
@@ -16,7 +14,7 @@ import { coreKey } from "../../encoding/user-keys.js";
 import { tryOr } from "../../support/thrown-values.js";
 import type { Engine } from "../engine.js";
 import { HotKeys } from "../hot-keys.js";
-import { Batch, batchable, type Failure, optionsOf, type Write } from "./batch.js";
+import { Batch, batchable, type Ending, optionsOf, type Write } from "./batch.js";
 import { BATCH_ABORTED, batchOf, idInBatch, outcomeInBatch, repeatInBatch, resolveBatch } from "./unknown-batches.js";
 
 /** The batches in progress. Further ones wait, and grow meanwhile. A batch that takes longer than `SLOT_MS` keeps no other waiting. */
@@ -41,7 +39,8 @@ export class BatchingEngine implements Engine {
   readonly snapshot: Engine["snapshot"];
   readonly changes: Engine["changes"];
   readonly #engine: Engine;
-  #isEnabled: boolean;
+  readonly #isEnabled: boolean;
+  #isClosed = false;
   readonly #admission = new Admission(SLOTS, { slotMs: SLOT_MS });
   /** For each key, the latest unfinished write that could join a batch. */
   readonly #holders = new Map<string, Write>();
@@ -65,6 +64,8 @@ export class BatchingEngine implements Engine {
   }
 
   transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
+    // The engine behind this one refuses such a write only when `close` has stopped waiting.
+    if (this.#isClosed && this.#unfinished.size > 0) return Promise.reject(new AyesError("closed"));
     const write = this.#isEnabled ? batchable(operations, options) : undefined;
     if (write) return this.#commit(write);
     const batch = batchOf(options?.id);
@@ -79,12 +80,13 @@ export class BatchingEngine implements Engine {
     return batch ? outcomeInBatch(this.#engine, batch, txn) : this.#engine.outcome(txn);
   }
 
-  /** The writes that were called before `close` still commit. */
+  /** The engine gets all earlier writes before it closes: those that still wait for their batch, and those of a batch that aborts. */
   async close(): Promise<void> {
-    this.#isEnabled = false;
-    const sending = [...this.#unfinished].map((batch) => this.#send(batch));
-    // The writes of a batch that aborts need one more turn of the event loop to be sent alone.
-    if (sending.length > 0) await within(CLOSING_MS, Promise.all(sending)).then(() => setImmediate());
+    this.#isClosed = true;
+    const unfinished = [...this.#unfinished];
+    for (const batch of unfinished) void this.#end(batch, async () => undefined);
+    this.#admission.close();
+    if (unfinished.length > 0) await within(CLOSING_MS, Promise.all(unfinished.map(({ ending }) => ending.promise)));
     return this.#engine.close();
   }
 
@@ -95,9 +97,9 @@ export class BatchingEngine implements Engine {
       for (let count = 0; count < maxBatches; count += 1) {
         const batch = this.#join(write);
         if (!batch) break;
-        const ended = await batch.ending.promise;
-        if (isCommitted(ended)) return { ...ended };
-        const result = await this.#afterFailure(write, batch, ended);
+        let ended = await batch.ending.promise;
+        if (isUnknown(ended) && batch.isOutlastedBy(write)) ended = await this.#resolved(ended, write);
+        const result = ended && this.#resultOf(write, batch, ended);
         if (result) return result;
       }
       return this.#noted(write, await this.#engine.transact(write.operations, optionsOf(write)));
@@ -128,7 +130,7 @@ export class BatchingEngine implements Engine {
 
   /** Returns undefined if the write has to be sent alone. */
   #join(write: Write): Batch | undefined {
-    const isSuspended = !this.#isEnabled || (this.#failures > 0 && performance.now() < this.#suspendedUntil);
+    const isSuspended = this.#isClosed || (this.#failures > 0 && performance.now() < this.#suspendedUntil);
     const isContended = (key: string): boolean => this.#hot.has(key) || this.#isWrittenByOther(key, write);
     if (isSuspended || write.keys.some(isContended)) return undefined;
     const open = this.#open.get(write.sender);
@@ -137,7 +139,7 @@ export class BatchingEngine implements Engine {
     if (!batch.add(write)) return undefined;
     this.#open.set(write.sender, batch);
     this.#unfinished.add(batch);
-    nextTick(() => this.#admit(batch));
+    process.nextTick(() => this.#admit(batch));
     return batch;
   }
 
@@ -157,13 +159,13 @@ export class BatchingEngine implements Engine {
   }
 
   /** Gives the batch its result, unless it is getting one already. Resolves with whether the batch has committed. */
-  #end(batch: Batch, run: () => Promise<Result>): Promise<boolean> {
+  #end(batch: Batch, run: () => Promise<Result | undefined>): Promise<boolean> {
     if (this.#open.get(batch.sender) === batch) this.#open.delete(batch.sender);
     batch.hasCommitted ??= run().then(
       (result) => {
-        this.#note(batch, "why" in result ? result.why : undefined);
+        this.#note(batch, result && "why" in result ? result.why : undefined);
         batch.ending.resolve(result);
-        return result.outcome === "committed";
+        return result?.outcome === "committed";
       },
       (error: unknown) => {
         this.#note(batch, asAyesError(error).why);
@@ -190,24 +192,28 @@ export class BatchingEngine implements Engine {
     return result;
   }
 
-  /** The result of a write whose batch has not committed, or undefined if the write is to be sent again. */
-  async #afterFailure(write: Write, batch: Batch, failed: Failure): Promise<Result | undefined> {
-    if ("thrown" in failed) return unlessRefused(failed.thrown, write);
-    if (batch.writes.length === 1) return this.#noted(write, failed);
-    const { operations, checks, deadline } = write;
-    const { outcome, txn, why } = failed;
-    const mayWait = outcome === "unknown" && batch.isOutlastedBy(write);
-    const ended = mayWait ? await resolveBatch(this.#engine, txn, operations, deadline) : outcome;
-    if (ended === "committed") return { outcome: ended, txn };
-    if (ended !== "aborted") return { outcome: "unknown", txn: idInBatch(txn, operations, checks), why };
-    if (mayRetry(write, why)) return undefined;
-    const isOfAll = ["unavailable", "unknown", "broken"].includes(ERRORS[why.code].kind);
-    return { outcome: "aborted", txn: newId(), why: isOfAll ? why : BATCH_ABORTED };
+  /** Waits for the outcome of a batch for as long as one of its writes has time. */
+  async #resolved(unknown: Result & { why: Why }, { operations, deadline }: Write): Promise<Result> {
+    const { txn } = unknown;
+    const outcome = await resolveBatch(this.#engine, txn, operations, deadline);
+    if (outcome === "committed") return { outcome, txn };
+    return outcome === "aborted" ? { outcome, txn, why: BATCH_ABORTED } : unknown;
+  }
+
+  /** The result of one write of a batch, or undefined if the write is to be sent again. */
+  #resultOf(write: Write, batch: Batch, ended: Ending): Result | undefined {
+    if ("thrown" in ended) return unlessRefused(ended.thrown, write);
+    if (ended.outcome === "committed") return { ...ended };
+    if (batch.writes.length === 1) return this.#noted(write, ended);
+    const { outcome, why } = ended;
+    if (outcome === "aborted" && mayRetry(write, why)) return undefined;
+    const isOfAll = outcome === "unknown" || ["unavailable", "unknown", "broken"].includes(ERRORS[why.code].kind);
+    return { outcome, txn: idInBatch(ended.txn, write.operations, write.checks), why: isOfAll ? why : BATCH_ABORTED };
   }
 }
 
-function isCommitted(ended: Result | Failure): ended is Result & { outcome: "committed" } {
-  return "outcome" in ended && ended.outcome === "committed";
+function isUnknown(ended: Ending | undefined): ended is Result & { outcome: "unknown" } {
+  return ended !== undefined && "outcome" in ended && ended.outcome === "unknown";
 }
 
 function isWritten(key: string, { keys, operations }: Write): boolean {

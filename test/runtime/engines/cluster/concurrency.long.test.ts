@@ -5,7 +5,7 @@ import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.j
 import type { Result } from "../../../../runtime/api/operations.js";
 import { violations } from "../../../crash/invariants.js";
 import { Load } from "../../../crash/load.js";
-import { defaultDeadlines, serve } from "../../../fixture.js";
+import { defaultDeadlines, serve, UNBATCHED } from "../../../fixture.js";
 import { rounds } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -154,7 +154,7 @@ t.test("outcomes beyond the retention are expired, never wrong, and logs stay bo
   const bounded = await cluster(t, { data, temporary: false, settings });
   const ids: string[] = [];
   for (let batch = 0; batch < 20; batch += 1) {
-    const results = await Promise.all(Array.from({ length: 50 }, (_, key) => bounded.put(`k${key}`, batch)));
+    const results = await Promise.all(Array.from({ length: 50 }, (_, key) => bounded.put(`k${key}`, batch, UNBATCHED)));
     ids.push(...results.map(({ txn }) => txn));
   }
   const [oldest = ""] = ids;

@@ -2,7 +2,7 @@
 
 import { until } from "../../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
-import { NO_RESENDS, open } from "../../../fixture.js";
+import { NO_RESENDS, open, UNBATCHED } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { t } from "../../../tap.js";
 
@@ -82,7 +82,7 @@ t.test("with 64 clients at most 0.3 flushes a transaction, over all nodes", asyn
   t.teardown(() => cluster.close());
   const { flushes } = await costOf(cluster, CLIENTS * ROUNDS, async () => {
     const client = async (name: number) => {
-      for (let round = 0; round < ROUNDS; round += 1) await cluster.put(`k${name}-${round}`, "v");
+      for (let round = 0; round < ROUNDS; round += 1) await cluster.put(`k${name}-${round}`, "v", UNBATCHED);
     };
     await Promise.all(Array.from({ length: CLIENTS }, (_, name) => client(name)));
   });
