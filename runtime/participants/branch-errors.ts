@@ -13,7 +13,9 @@ export function noResponse(label: string, waitedMs: number): AyesError {
 /** The participant has served other transactions during this wait. */
 export function overloaded(label: string, waitedMs: number): AyesError {
   const detail = `${label} is overloaded: the transaction waited ${Math.round(waitedMs)} ms for a connection, and has too little time left to finish. Nothing was written`;
-  const next = "run fewer or shorter transactions, make the pool larger, or raise deadlineMs";
+  // The requests that have piled up during a stall look the same.
+  const next =
+    "try again. If this repeats, run fewer or shorter transactions, make the pool larger, or raise deadlineMs";
   return new AyesError("store-away", detail, { next });
 }
 
