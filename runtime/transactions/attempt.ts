@@ -48,7 +48,7 @@ import { AttemptFiles, type Rows } from "./files/transaction-files.js";
 import { isOver, PendingCalls, returnedBefore } from "./pending-calls.js";
 import { checkOfKey, checkOfPage, NOTHING, Reads, readsTooMuch, takeBatch, together, type Wanted } from "./read-set.js";
 import { entriesInGrowingPages, keyPageOf, pageOf } from "./scans.js";
-import { type BudgetShare, NO_ROOM, writesHiddenKey } from "./write-budget.js";
+import { type BudgetShare, ENTRY_BYTES, NO_ROOM, writesHiddenKey } from "./write-budget.js";
 import { Draft, PUT_UPDATED } from "./write-set.js";
 
 /** Reads at one replica: at any, unless it is named. */
@@ -219,7 +219,11 @@ export class Attempt implements Transaction {
     this.#requireOpen();
     if (!writesHiddenKey(operation)) this.#requireRoom();
     this.#draft.write(operation);
-    this.#budget?.hold(this.#draft.bytes + this.jobDraft.heapBytes);
+    this.#budget?.hold(this.#heldBytes);
+  }
+
+  get #heldBytes(): number {
+    return this.#draft.bytes + this.#draft.size * ENTRY_BYTES + this.jobDraft.heapBytes;
   }
 
   /** The function is retried, because other writes will have finished by then. */
@@ -233,7 +237,7 @@ export class Attempt implements Transaction {
     this.#requireOpen();
     this.#requireRoom();
     const id = this.jobDraft.send(queue, data, options);
-    this.#budget?.hold(this.#draft.bytes + this.jobDraft.heapBytes);
+    this.#budget?.hold(this.#heldBytes);
     return id;
   }
 

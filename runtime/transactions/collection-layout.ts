@@ -234,7 +234,7 @@ function settled<T>(fitting: { value: T } | Promise<T>): T | Promise<T> {
   return fitting instanceof Promise ? fitting : fitting.value;
 }
 
-function encodedIfValid(value: unknown): CoreValue | undefined {
+export function encodedIfValid(value: unknown): CoreValue | undefined {
   return tryOr(undefined, () => encodeValue(value));
 }
 

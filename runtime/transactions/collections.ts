@@ -25,9 +25,11 @@ import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkCollectionClear } from "../validation/deletions.js";
 import { requireOptions } from "../validation/options.js";
 import { type Clearing, clear, clearIn } from "./clear.js";
-import { type Change, Layout } from "./collection-layout.js";
+import { type Change, encodedIfValid, Layout } from "./collection-layout.js";
+import { refusedForMemory } from "./contention/write-order.js";
 import { PendingCalls } from "./pending-calls.js";
 import { entriesOf, widerScan } from "./scans.js";
+import { isBudgetUsedUp, withinBudget } from "./write-budget.js";
 import { putUpdated } from "./write-set.js";
 
 /** Calls of the cluster that a collection uses. */
@@ -68,9 +70,13 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input, "re
 
   async put(id: CollectionId, value: Input, options?: PutOptions) {
     const key = this.key(id);
+    if (isBudgetUsedUp()) return refusedForMemory(options);
     const fitting = this.layout.fitSoon(value, key);
-    if (fitting instanceof Promise) return this.#writes.putLater(key, fitting as Promise<Value>, options);
-    return this.#ground.put(key, fitting.value as Value, options);
+    if (!(fitting instanceof Promise)) return this.#ground.put(key, fitting.value as Value, options);
+    // The value is copied before its validation, and again after it.
+    const size = 2 * (encodedIfValid(value)?.length ?? 0);
+    const put = (): Promise<Result> => this.#writes.putLater(key, fitting as Promise<Value>, options);
+    return withinBudget(size, put) ?? refusedForMemory(options);
   }
 
   async update(id: CollectionId, change: Change<T, Input>, options?: FunctionOptions & InitialExpiry) {

@@ -3,6 +3,7 @@
  * return undefined, and are not awaited, which saves a promise for each of them.
  */
 
+import { setImmediate } from "node:timers/promises";
 import { AyesError, type Why } from "../api/errors.js";
 import type { Key } from "../api/operations.js";
 import type { Snapshot, SnapshotQuery } from "../api/reads.js";
@@ -33,7 +34,7 @@ import { FunctionDeadline } from "./function-deadline.js";
 import { writeJobs } from "./job-transaction.js";
 import { FunctionScope } from "./outer-calls.js";
 import { NOTHING, type Wanted } from "./read-set.js";
-import { BudgetShare } from "./write-budget.js";
+import { BudgetShare, isBudgetUsedUp, NO_ROOM } from "./write-budget.js";
 
 type Settings = Omit<FunctionOptions, "maxAttempts" | "deadlineMs"> & { maxAttempts: number; deadlineMs: number };
 
@@ -49,10 +50,8 @@ export async function runFunction<T>(
   options?: FunctionOptions,
   key?: Key,
 ): Promise<FunctionResult<T>> {
-  if (typeof work !== "function")
-    throw new AyesError("invalid", `transaction() expects a function, not ${describe(work)}`);
-  requireOutside();
-  const settings = checkFunctionOptions(options);
+  const settings = checkCall(work, options);
+  if (isBudgetUsedUp()) return setImmediate({ outcome: "aborted", why: NO_ROOM, attempts: 0 });
   const { signal } = settings;
   const { participants, folders, commitDelayMs = 0 } = engine.capabilities;
   const deadline = new FunctionDeadline(settings.deadlineMs + commitDelayMs, signal);
@@ -65,11 +64,12 @@ export async function runFunction<T>(
   let expected = NOTHING;
   let last: { run: Run; result: FunctionResult<T> };
   try {
+    shared.budget.hold(0);
     if (key !== undefined) await turns.expect(key, patienceMs(turns.serviceMs));
     for (let attempts = 1; ; attempts += 1) {
       branches = participants && new Branches(participants, participants.newTxn(), () => deadline.restMs, branches);
       const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
-      shared.budget.release();
+      shared.budget.hold(0);
       const run = new Run(shared, stagings, enlisted, expected);
       const ended = await run.go(work, attempts >= settings.maxAttempts);
       const pause = retryBackoffMs(attempts);
@@ -309,6 +309,13 @@ function lateAfter({ deadlineMs: ms, signal }: Settings, shortage: Why | undefin
     detail: `the transaction function did not finish within ${ms} ms (deadlineMs)`,
     next: "make the function faster, or raise deadlineMs",
   };
+}
+
+function checkCall(work: unknown, options: unknown): Settings {
+  if (typeof work !== "function")
+    throw new AyesError("invalid", `transaction() expects a function, not ${describe(work)}`);
+  requireOutside();
+  return checkFunctionOptions(options);
 }
 
 function checkFunctionOptions(options: unknown = {}): Settings {

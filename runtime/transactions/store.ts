@@ -200,10 +200,11 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   }
 
   async close(options?: CloseOptions): Promise<void> {
-    return this.jobs.close(checkClose(options), () => {
+    const deadlineMs = checkClose(options);
+    return this.jobs.close(deadlineMs, () => {
       this.#isClosed = true;
       this.#writeOrder.close();
-      return this.#batching.close();
+      return this.#batching.close(deadlineMs);
     });
   }
 

@@ -8,8 +8,10 @@ import { inUnits } from "../support/text.js";
 
 /** Text is counted in characters, and can take twice as many bytes. */
 const BUDGET_BYTES = Math.floor(getHeapStatistics().heap_size_limit / 4);
-/** The promises and closures of a call that waits. */
+/** The objects of a call that waits, of a transaction function, and of each operation or check. */
 const CALL_BYTES = 4096;
+const FUNCTION_BYTES = 16_384;
+export const ENTRY_BYTES = 256;
 
 export const NO_ROOM: Why = {
   code: "overloaded",
@@ -30,7 +32,7 @@ export class BudgetShare {
   /** Sets the size of the function's writes. */
   hold(dataBytes: number): void {
     this.release();
-    this.#bytes = CALL_BYTES + dataBytes;
+    this.#bytes = FUNCTION_BYTES + dataBytes;
     heldBytes += this.#bytes;
   }
 
@@ -40,9 +42,13 @@ export class BudgetShare {
   }
 }
 
+export function isBudgetUsedUp(): boolean {
+  return heldBytes >= BUDGET_BYTES;
+}
+
 /** Counts a write until it ends. Returns undefined without calling `write` if there is no room. */
 export function withinBudget<T>(dataBytes: number, write: () => Promise<T>): Promise<T> | undefined {
-  if (heldBytes >= BUDGET_BYTES) return undefined;
+  if (isBudgetUsedUp()) return undefined;
   const writing = write();
   const release = (): number => (heldBytes -= CALL_BYTES + dataBytes);
   heldBytes += CALL_BYTES + dataBytes;

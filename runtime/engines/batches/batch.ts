@@ -4,6 +4,7 @@ import { isOwnKey } from "../../../actors/data/key-order.js";
 import type { Check, Operation, Result, TransactOptions } from "../../api/operations.js";
 import { Deadline } from "../../async/deadline.js";
 import { deferred } from "../../async/deferred.js";
+import { coreKey } from "../../encoding/user-keys.js";
 import { Encoded, encodeValue } from "../../encoding/values.js";
 import { checkKey } from "../../validation/keys.js";
 import { BATCH_SIZE, checkDeadline } from "../../validation/transactions.js";
@@ -18,32 +19,50 @@ const MAX_WRITE_ENTRIES = 64;
 /** A batch has the earliest deadline of its writes, so a write with a shorter one would cut the others short. */
 const MIN_DEADLINE_MS = 500;
 
-export type Write = {
+/** No key occurs twice, and a key that is written is not among those that are read. */
+type Keys = { written: string[]; read: string[] };
+
+export type Write = Keys & {
   operations: Operation[];
   checks: Check[];
-  /** The keys of the operations, followed by those of the checks. */
-  keys: string[];
   size: number;
   deadline: Deadline;
   sender: unknown;
-  /** The batch that it has last joined. */
-  batch: Batch | undefined;
 };
 
 /** Returns undefined for a write that must be a transaction of its own. That includes an invalid write, for which the engine has the error. */
 export function batchable(operations: readonly Operation[], options: TransactOptions = {}): Write | undefined {
   try {
-    if (!isPlain(options) || operations.length === 0) return undefined;
-    const deadline = new Deadline(checkDeadline(options.deadlineMs));
-    const sender = Reflect.get(options, SENDER);
-    const write: Write = { operations: [], checks: [], keys: [], size: 0, deadline, sender, batch: undefined };
+    const { checks = [], deadlineMs } = options;
+    if (!isPlain(options) || operations.length === 0 || operations.length + checks.length > MAX_WRITE_ENTRIES)
+      return undefined;
+    const deadline = new Deadline(checkDeadline(deadlineMs));
+    const { written, read } = keysOf(operations, checks);
+    const write: Write = {
+      operations: [],
+      checks: [],
+      written,
+      read,
+      size: 0,
+      deadline,
+      sender: Reflect.get(options, SENDER),
+    };
     const isFit =
       operations.every((operation) => addEntry(write, write.operations, operation)) &&
-      (options.checks === undefined || options.checks.every((check) => addEntry(write, write.checks, check)));
+      checks.every((check) => addEntry(write, write.checks, check));
     return isFit && deadline.withinMs >= MIN_DEADLINE_MS ? write : undefined;
   } catch {
     return undefined;
   }
+}
+
+/** Leaves out files and ranges. Throws for an invalid key. */
+export function keysOf(operations: readonly Operation[], checks: readonly Check[] = []): Keys {
+  const written = new Set<string>();
+  for (const operation of operations) if ("key" in operation) written.add(checkKey(operation.key));
+  if (checks.length === 0) return { written: [...written], read: [] };
+  const read = new Set(checks.flatMap((check) => ("key" in check ? coreKey(check.key) : [])));
+  return { written: [...written], read: [...read.difference(written)] };
 }
 
 function isPlain(options: TransactOptions): boolean {
@@ -58,13 +77,12 @@ function isPlain(options: TransactOptions): boolean {
 /** Files, ranges and the keys of jobs and idempotency records stay out of batches. */
 function addEntry<Entry extends Operation | Check>(write: Write, entries: Entry[], entry: Entry): boolean {
   if (!("key" in entry)) return false;
-  const key = checkKey(entry.key);
+  const key = coreKey(entry.key);
   const value = "value" in entry ? encodeValue(entry.value) : undefined;
   const isEncoded = value === undefined || Object(entry).value instanceof Encoded;
   entries.push(isEncoded ? entry : { ...entry, value: new Encoded(value) });
-  write.keys.push(key);
   write.size += key.length + (value?.length ?? 0);
-  return !isOwnKey(key) && write.size <= MAX_SIZE / 4 && write.keys.length <= MAX_WRITE_ENTRIES;
+  return !isOwnKey(key) && write.size <= MAX_SIZE / 4;
 }
 
 /** The options with which a write is sent alone. */
@@ -94,12 +112,12 @@ export class Batch {
 
   /** Returns false if the batch has no room for the write. */
   add(write: Write): boolean {
-    if (write.keys.length > this.#entriesLeft || write.size > this.#sizeLeft) return false;
-    this.#entriesLeft -= write.keys.length;
+    const entries = write.operations.length + write.checks.length;
+    if (entries > this.#entriesLeft || write.size > this.#sizeLeft) return false;
+    this.#entriesLeft -= entries;
     this.#sizeLeft -= write.size;
     if (write.deadline.endsAt < this.#deadline.endsAt) this.#deadline = write.deadline;
     this.writes.push(write);
-    write.batch = this;
     return true;
   }
 

@@ -5,16 +5,19 @@
 
 import { ERRORS } from "../../api/error-codes.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
-import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import type { Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import { unlessAborted } from "../../async/abort-signals.js";
 import { Admission } from "../../async/admission.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
-import { within } from "../../async/deadline.js";
+import { Deadline, within } from "../../async/deadline.js";
+import { KeyedQueue, type Place } from "../../async/keyed-queue.js";
 import { newId } from "../../encoding/ids.js";
 import { coreKey } from "../../encoding/user-keys.js";
 import { tryOr } from "../../support/thrown-values.js";
+import { checkOptions } from "../../validation/transactions.js";
 import type { Engine } from "../engine.js";
 import { HotKeys } from "../hot-keys.js";
-import { Batch, batchable, type Ending, optionsOf, type Write } from "./batch.js";
+import { Batch, batchable, type Ending, keysOf, optionsOf, type Write } from "./batch.js";
 import { BATCH_ABORTED, batchOf, idInBatch, outcomeInBatch, repeatInBatch, resolveBatch } from "./unknown-batches.js";
 
 /** The batches in progress. Further ones wait, and grow meanwhile. A batch that takes longer than `SLOT_MS` keeps no other waiting. */
@@ -42,13 +45,19 @@ export class BatchingEngine implements Engine {
   readonly #isEnabled: boolean;
   #isClosed = false;
   readonly #admission = new Admission(SLOTS, { slotMs: SLOT_MS });
-  /** For each key, the latest unfinished write that could join a batch. */
-  readonly #holders = new Map<string, Write>();
+  /**
+   * A write keeps its place until it has ended in a batch, or has been sent alone. So the engine gets the writes of a key in the order of their
+   * calls even if a batch aborts, and no write in a batch reads or writes a key that another one writes.
+   */
+  readonly #order = new KeyedQueue();
+  /** The unfinished writes that could join a batch. */
+  #inProgress = 0;
   /** For each sender, the batch that takes further writes. */
   readonly #open = new Map<unknown, Batch>();
   readonly #unfinished = new Set<Batch>();
   /** Writes to these keys are sent alone, because they are likely to fail. */
   readonly #hot = new HotKeys();
+  readonly #isHot = (key: string): boolean => this.#hot.has(key);
   #failures = 0;
   #suspendedUntil = 0;
 
@@ -70,8 +79,10 @@ export class BatchingEngine implements Engine {
     if (write) return this.#commit(write);
     const batch = batchOf(options?.id);
     if (batch && options) return repeatInBatch(this.#engine, batch, operations, options);
-    if (this.#unfinished.size > 0)
-      tryOr(undefined, () => this.#sendBefore([...operations, ...(options?.checks ?? [])]));
+    const keys = this.#inProgress > 0 ? tryOr(undefined, () => keysOf(operations, options?.checks)) : undefined;
+    const place = keys && this.#order.enter(keys.written, keys.read);
+    if (place?.turn) return this.#sendInTurn(place, operations, options);
+    place?.leave();
     return this.#engine.transact(operations, options);
   }
 
@@ -81,58 +92,61 @@ export class BatchingEngine implements Engine {
   }
 
   /** The engine gets all earlier writes before it closes: those that still wait for their batch, and those of a batch that aborts. */
-  async close(): Promise<void> {
+  async close(deadlineMs: number = CLOSING_MS): Promise<void> {
     this.#isClosed = true;
-    const unfinished = [...this.#unfinished];
-    for (const batch of unfinished) void this.#end(batch, async () => undefined);
+    for (const batch of this.#unfinished) void this.#end(batch, async () => undefined);
     this.#admission.close();
-    if (unfinished.length > 0) await within(CLOSING_MS, Promise.all(unfinished.map(({ ending }) => ending.promise)));
+    const { turn, leave } = this.#order.enter([...this.#order.keys()], []);
+    if (turn) await within(Math.min(deadlineMs, CLOSING_MS), turn);
+    leave();
     return this.#engine.close();
   }
 
   async #commit(write: Write): Promise<Result> {
-    const maxBatches = this.#holders.size === 0 ? 0 : MAX_BATCHES;
-    this.#hold(write);
+    const place = this.#order.enter(write.written, write.read);
+    const maxBatches = this.#inProgress === 0 || place.turn ? 0 : MAX_BATCHES;
+    let ended: Ending | undefined;
+    this.#inProgress += 1;
+    if (place.turn) this.#noteHot(write);
     try {
       for (let count = 0; count < maxBatches; count += 1) {
         const batch = this.#join(write);
         if (!batch) break;
-        let ended = await batch.ending.promise;
+        ended = await batch.ending.promise;
         if (isUnknown(ended) && batch.isOutlastedBy(write)) ended = await this.#resolved(ended, write);
         const result = ended && this.#resultOf(write, batch, ended);
         if (result) return result;
       }
-      return this.#noted(write, await this.#engine.transact(write.operations, optionsOf(write)));
+      // An aborted batch has cost the write its lead over later writes, so the write now keeps its place until it has ended.
+      const sending = this.#sendInTurn(ended ? undefined : place, write.operations, optionsOf(write));
+      return this.#noted(write, await sending);
     } finally {
-      for (const key of write.keys) if (this.#holders.get(key) === write) this.#holders.delete(key);
+      this.#inProgress -= 1;
+      place.leave();
     }
   }
 
-  /** Writes that only read a key can share a batch. In any other overlap the first arrival wins, as it does without batches. */
-  #hold(write: Write): void {
-    for (const key of write.keys) {
-      const holder = this.#holders.get(key);
-      if (holder && holder !== write && (isWritten(key, holder) || isWritten(key, write))) {
-        this.#hot.add(key);
-        if (holder.batch) void this.#send(holder.batch);
-      }
-      this.#holders.set(key, write);
-    }
-  }
-
-  /** Sends the waiting batches that have one of these keys, so that a later write does not overtake them. */
-  #sendBefore(entries: readonly (Operation | Check)[]): void {
-    for (const entry of entries) {
-      const batch = "key" in entry && this.#holders.get(coreKey(entry.key))?.batch;
-      if (batch) void this.#send(batch);
+  /** Sends a write alone. If an earlier write of one of its keys is in a batch, it first waits for that, for up to half of its deadline. */
+  async #sendInTurn(
+    place: Place | undefined,
+    operations: readonly Operation[],
+    options: TransactOptions = {},
+  ): Promise<Result> {
+    try {
+      if (!place?.turn) return this.#engine.transact(operations, options);
+      const { deadlineMs, signal } = checkOptions(options);
+      const deadline = new Deadline(deadlineMs);
+      await unlessAborted(signal, within(deadlineMs / 2, place.turn), () => undefined);
+      return this.#engine.transact(operations, { ...options, deadlineMs: deadline.deadlineMs });
+    } finally {
+      place?.leave();
     }
   }
 
   /** Returns undefined if the write has to be sent alone. */
   #join(write: Write): Batch | undefined {
     const isSuspended = this.#isClosed || (this.#failures > 0 && performance.now() < this.#suspendedUntil);
-    const isContended = (key: string): boolean => this.#hot.has(key) || this.#isWrittenByOther(key, write);
-    if (isSuspended || write.keys.some(isContended)) return undefined;
+    if (isSuspended || write.written.some(this.#isHot) || write.read.some(this.#isHot)) return undefined;
     const open = this.#open.get(write.sender);
     if (open?.add(write)) return open;
     const batch = new Batch(write, this.capabilities.maxBatchEntries?.() ?? 0);
@@ -143,19 +157,11 @@ export class BatchingEngine implements Engine {
     return batch;
   }
 
-  /** A write that joins a batch for the second time may have lost its key meanwhile. */
-  #isWrittenByOther(key: string, write: Write): boolean {
-    return write.batch !== undefined && this.#holders.get(key) !== write;
-  }
-
   #admit(batch: Batch): void {
+    const send = (): Promise<boolean> => this.#end(batch, async () => this.#engine.transact(...batch.transaction));
     const refuse = (): Promise<boolean> =>
       this.#end(batch, async () => ({ outcome: "aborted", txn: newId(), why: QUEUED_TOO_LONG }));
-    void this.#admission.run(batch, { send: () => this.#send(batch), refuse, isServed: Boolean });
-  }
-
-  #send(batch: Batch): Promise<boolean> {
-    return this.#end(batch, async () => this.#engine.transact(...batch.transaction));
+    void this.#admission.run(batch, { send, refuse, isServed: Boolean });
   }
 
   /** Gives the batch its result, unless it is getting one already. Resolves with whether the batch has committed. */
@@ -187,9 +193,12 @@ export class BatchingEngine implements Engine {
 
   /** Takes note of the result of a write that was sent alone. */
   #noted(write: Write, result: Result): Result {
-    if (result.outcome === "aborted" && ERRORS[result.why.code].kind === "conflict")
-      for (const key of write.keys) this.#hot.add(key);
+    if (result.outcome === "aborted" && ERRORS[result.why.code].kind === "conflict") this.#noteHot(write);
     return result;
+  }
+
+  #noteHot({ written, read }: Write): void {
+    for (const key of [...written, ...read]) this.#hot.add(key);
   }
 
   /** Waits for the outcome of a batch for as long as one of its writes has time. */
@@ -202,11 +211,11 @@ export class BatchingEngine implements Engine {
 
   /** The result of one write of a batch, or undefined if the write is to be sent again. */
   #resultOf(write: Write, batch: Batch, ended: Ending): Result | undefined {
-    if ("thrown" in ended) return unlessRefused(ended.thrown, write);
+    if ("thrown" in ended) return unlessRefused(ended.thrown, write, batch);
     if (ended.outcome === "committed") return { ...ended };
     if (batch.writes.length === 1) return this.#noted(write, ended);
     const { outcome, why } = ended;
-    if (outcome === "aborted" && mayRetry(write, why)) return undefined;
+    if (outcome === "aborted" && mayRetry(write, batch, why)) return undefined;
     const isOfAll = outcome === "unknown" || ["unavailable", "unknown", "broken"].includes(ERRORS[why.code].kind);
     return { outcome, txn: idInBatch(ended.txn, write.operations, write.checks), why: isOfAll ? why : BATCH_ABORTED };
   }
@@ -216,20 +225,16 @@ function isUnknown(ended: Ending | undefined): ended is Result & { outcome: "unk
   return ended !== undefined && "outcome" in ended && ended.outcome === "unknown";
 }
 
-function isWritten(key: string, { keys, operations }: Write): boolean {
-  return keys.indexOf(key) < operations.length;
-}
-
 /** Sending the writes of a batch again would only add to an overload. */
-function mayRetry(write: Write, { code }: Why): boolean {
-  return code === "overloaded" ? write.batch?.isOutlastedBy(write) === true : write.deadline.patienceMs() > 0;
+function mayRetry(write: Write, batch: Batch, { code }: Why): boolean {
+  return code === "overloaded" ? batch.isOutlastedBy(write) : write.deadline.patienceMs() > 0;
 }
 
 /** Rethrows the error of a batch, unless it proves that nothing was written and the write can be sent again. */
-function unlessRefused(thrown: unknown, write: Write): undefined {
+function unlessRefused(thrown: unknown, write: Write, batch: Batch): undefined {
   const { definite, kind, why } = asAyesError(thrown);
-  // A server of an earlier release refuses the field that marks a batch.
+  // During a rolling deployment, a server of 0.11.0 refuses the field that marks a batch.
   const isRefused = definite || why.code === "other-version";
-  if (!isRefused || write.batch?.writes.length === 1 || (kind === "unavailable" && !mayRetry(write, why))) throw thrown;
+  if (!isRefused || batch.writes.length === 1 || (kind === "unavailable" && !mayRetry(write, batch, why))) throw thrown;
   return undefined;
 }

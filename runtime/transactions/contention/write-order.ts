@@ -85,7 +85,7 @@ export class WriteOrder {
     if (!copy) return this.#engine.transact(given, withChecks(how, ownChecks));
     const send = (): Promise<Result> => this.#sendCopy(copy, ownChecks);
     if (writesHiddenKey(copy.operations[0])) return send();
-    return withinBudget(copy.size, send) ?? setImmediate(refused(copy.options, NO_ROOM));
+    return withinBudget(copy.size, send) ?? refusedForMemory(copy.options);
   }
 
   #sendCopy(copy: CopiedWrite, ownChecks: readonly Check[]): Promise<Result> {
@@ -299,6 +299,11 @@ function aborted(why: Why): Result {
 /** An earlier call with the same idempotency key may have committed. */
 function refused({ id }: TransactOptions, why: Why = CANCELLED): Result {
   return id === undefined ? aborted(why) : { outcome: "unknown", txn: id, why };
+}
+
+/** It waits for a turn of the event loop, so that a caller who retries at once lets the other writes finish. */
+export function refusedForMemory(options: TransactOptions = {}): Promise<Result> {
+  return setImmediate(refused(options, NO_ROOM));
 }
 
 function late({ subjects, options: { deadlineMs = DEFAULT_DEADLINE_MS } }: Write): Why {
