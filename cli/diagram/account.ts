@@ -175,13 +175,13 @@ function lastNotified(points: readonly Point[]): Point | undefined {
   );
 }
 
-/** Returns the nodes that are prepared after these steps and still wait for the outcome. */
+/** Returns the nodes that are prepared after these steps and still hold their locks. */
 export function stillPrepared(steps: Order["trace"]["steps"]): string[] {
   const nodes = new Set<string>();
   for (const { node, records } of steps) {
     for (const { record } of records) {
       if (record.kind === "prepared") nodes.add(node);
-      if (record.kind === "concluded") nodes.delete(node);
+      if (record.kind === "concluded" || record.kind === "forced") nodes.delete(node);
     }
   }
   return [...nodes];

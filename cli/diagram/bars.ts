@@ -73,6 +73,7 @@ export function phaseAfter(record: LogRecord): PhaseName | undefined {
       return record.kind;
     case "decided":
     case "concluded":
+    case "forced":
       return record.outcome;
     default:
       return undefined;
@@ -95,7 +96,8 @@ export function locksOf(rows: readonly Row[], lanes: readonly string[]): LockBar
       if (record?.kind === "prepared") {
         const keys = labelsOf([...record.writes.map(({ key }) => key), ...record.reads]);
         bars.push({ lane, keys, begins: number, ends: rows.length - 1 });
-      } else if (record?.kind === "concluded" && open) open.ends = number;
+      } else if ((record?.kind === "concluded" || record?.kind === "forced") && open)
+        open.ends = Math.min(open.ends, number);
     }
     return bars;
   });

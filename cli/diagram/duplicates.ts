@@ -26,6 +26,11 @@ export function isDuplicate(arrow: Arrow, diagram: Diagram): boolean {
   }
 }
 
+/** Whether an earlier copy can stand for a later one. A copy that has arrived gives way only to another one that has. */
+export function replaces(earlier: Arrow, later: Arrow): boolean {
+  return !earlier.isLost && (earlier.takenAt !== undefined || later.takenAt === undefined);
+}
+
 function isPeer(lane: string, { participants, coordinator }: Diagram): boolean {
   return lane !== coordinator && participants.includes(lane);
 }
@@ -49,9 +54,10 @@ function restartBefore({ leaves }: Arrow, { breaks, turns, coordinator }: Diagra
 /** Whether an earlier copy got through, or still can. A coordinator forgets the copies from before its crash. */
 function isRepeated(arrow: Arrow, diagram: Diagram): boolean {
   const since = restartBefore(arrow, diagram);
-  return diagram.arrows.some(({ source, target, body, leaves, isLost }) => {
+  return diagram.arrows.some((one) => {
+    const { source, target, body, leaves } = one;
     const isSame = source === arrow.source && target === arrow.target && body.kind === arrow.body.kind;
-    return isSame && !isLost && since < leaves && leaves < arrow.leaves;
+    return isSame && replaces(one, arrow) && since < leaves && leaves < arrow.leaves;
   });
 }
 

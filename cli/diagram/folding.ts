@@ -3,7 +3,7 @@
 import type { Message } from "../../actors/message.js";
 import type { Step } from "../../runtime/api/cluster/tracing.js";
 import type { Arrow, Diagram, Fold } from "./diagram.js";
-import { isDuplicate } from "./duplicates.js";
+import { isDuplicate, replaces } from "./duplicates.js";
 import type { RowNumber } from "./rows.js";
 import { spanText } from "./spans.js";
 import { messageLabel } from "./terms.js";
@@ -38,7 +38,9 @@ export function outlined(diagram: Diagram): Diagram {
   const crashesBefore = ({ row }: Arrow): number =>
     breaks.filter((one) => one.row < row && !one.up && one.state !== "starting").length;
   const isCopy = (arrow: Arrow): boolean =>
-    earlier(arrow).some((one) => !one.isLost && one.note === arrow.note && crashesBefore(one) === crashesBefore(arrow));
+    earlier(arrow).some(
+      (one) => replaces(one, arrow) && one.note === arrow.note && crashesBefore(one) === crashesBefore(arrow),
+    );
   const copies = ofKind("decide", "ack").filter((arrow) => isCopy(arrow) || isDuplicate(arrow, diagram));
   // A coordinator sends its first COMMIT unasked, also after a restart.
   const isUnasked = (arrow: Arrow): boolean =>

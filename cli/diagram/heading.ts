@@ -9,7 +9,8 @@ import { outcomeText, variantText } from "./terms.js";
 export function headOf({ txn, end, costs, source, isCut, trace }: Diagram, isPiped = false): string[] {
   const { protocol, messages, forcedWrites, rounds, formula, disturbed } = costs;
   const outcome = isPiped ? end.outcome : outcomeText(end.outcome, stillPrepared(trace.steps).length > 0);
-  const title = `transaction ${txn}  ${end.blocked ? "blocked" : outcome}  ${protocol}`;
+  const state = end.heuristic && !isPiped ? `heuristic ${end.heuristic}` : end.blocked ? "blocked" : outcome;
+  const title = `transaction ${txn}  ${state}  ${protocol}`;
   const variant = costs.way === "led" ? [] : [`${variantText(costs)}.`];
   if (source === "logs") {
     const note =

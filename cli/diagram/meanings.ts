@@ -4,6 +4,7 @@ import type { Message } from "../../actors/message.js";
 import type { Concluded, Decided } from "../../actors/record.js";
 import { GIVEN_UP } from "../../actors/two-phase/participant-state.js";
 import { REGISTER } from "../../actors/two-phase/variants/register.js";
+import { reasonText } from "../../runtime/api/errors.js";
 import { shownWhy } from "../../runtime/encoding/user-keys.js";
 import { listed } from "../../runtime/support/text.js";
 import { isCommittedByClient } from "./account.js";
@@ -12,7 +13,7 @@ import { CLIENT } from "./causality.js";
 import type { Arrow, Diagram, Mark } from "./diagram.js";
 import type { Item } from "./drawing.js";
 import { beliefText } from "./suspicions.js";
-import { DECISIONS, reasonText } from "./terms.js";
+import { DECISIONS } from "./terms.js";
 
 const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
   begin: "The coordinator will run the commit protocol for this transaction.",

@@ -166,6 +166,7 @@ function stateText(facts: Facts, past: Past): string {
   }
   if (past.film.diagram.lanes.some(({ id, isUnseen }) => id === lane && isUnseen)) return "not traced here";
   const latest = log.at(-1)?.record;
+  if (latest?.kind === "mismatched") return "heuristic mismatch";
   if (latest?.kind === "forced") return `heuristic ${DECISIONS[latest.outcome]}`;
   if (phase === undefined && sentBy(lane, past).some(({ kind }) => kind === "claim")) return "waiting for votes";
   if (phase === undefined && facts.otherLocks.length > 0) return PHASES.working;

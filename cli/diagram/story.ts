@@ -3,13 +3,13 @@
 import { isDiscard, isEnd } from "../../actors/record.js";
 import type { Why as CoreWhy, Outcome } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/variants/register.js";
-import type { Why } from "../../runtime/api/errors.js";
+import { reasonText, type Why } from "../../runtime/api/errors.js";
 import { isTurnedAway, shownWhy } from "../../runtime/encoding/user-keys.js";
+import { contradicted, heuristicsOf, heuristicsText } from "../../runtime/engines/cluster/tracing/trace-heuristics.js";
 import { type Cast, castOf, isCommittedByClient, stillPrepared } from "./account.js";
 import { CLIENT, type Order, type Passage } from "./causality.js";
 import { spanText } from "./spans.js";
 import { beliefText, cutsIn, cutText, suspicionsOf } from "./suspicions.js";
-import { reasonText } from "./terms.js";
 import type { Wait } from "./waiting.js";
 
 export type End = {
@@ -22,6 +22,8 @@ export type End = {
   blocked: boolean;
   /** Whether some have committed and others aborted, which must never be. */
   isSplit: boolean;
+  /** Set if an operator has made a heuristic decision. It is a `mismatch` if the real outcome differs. */
+  heuristic?: "decision" | "mismatch";
   /** Sentences about what nodes told each other without their coordinator. */
   learned: string[];
 };
@@ -34,12 +36,19 @@ export function endOf(order: Order, blocked: readonly Wait[]): End {
   const isBlocked = waits !== undefined && blocked.some(({ ends }) => ends === undefined);
   const suspicions = suspicionsOf(order);
   const split = splitIn(order);
+  const forced = heuristicsOf(order.trace.steps);
+  const isMismatch = contradicted(forced, outcome) !== undefined;
+  const story = (): string => {
+    const usual = waits ? waitingFor(waits, isBlocked) : sentenceOf(outcome, shown, cast, order);
+    if (forced.length === 0) return usual + (waits ? "" : waited(blocked));
+    const hasMore = waits !== undefined || (outcome !== "undecided" && !isMismatch);
+    return heuristicsText(forced, outcome) + (hasMore ? ` ${usual}` : "");
+  };
   return {
     outcome,
     isSplit: split !== undefined,
-    sentence:
-      split ??
-      (waits ? waitingFor(waits, outcome, isBlocked) : sentenceOf(outcome, shown, cast, order) + waited(blocked)),
+    ...(forced.length > 0 && { heuristic: isMismatch ? "mismatch" : "decision" }),
+    sentence: split ?? story(),
     blocked: isBlocked,
     learned: [...cutsIn(suspicions).map(cutText), ...suspicions.map(beliefText), ...learnedIn(order, cast)],
     ...(shown && { why: shown }),
@@ -137,8 +146,8 @@ function waited(waits: readonly Wait[]): string {
   return ` ${listed([...lanes])} ${lanes.size === 1 ? "was" : "were"} blocked for ${span}, until ${waits[0]?.missing} was back.`;
 }
 
-/** `isSilent`: it may run, and be cut off. */
-type Waiting = { nodes: string[]; missing: string; isSilent: boolean };
+/** `isSilent`: it may run, and be cut off. `logged` is the outcome in its own log. */
+type Waiting = { nodes: string[]; missing: string; isSilent: boolean; logged: Outcome | undefined };
 
 /** Finds nodes that have promised and wait for a coordinator that is down. */
 function waitsFor(order: Order, { coordinator, way }: Cast): Waiting | undefined {
@@ -146,12 +155,18 @@ function waitsFor(order: Order, { coordinator, way }: Cast): Waiting | undefined
   const isDown = (node: string) => last.has(node) && last.get(node) !== "up";
   if (coordinator === undefined || way === "counted" || !isDown(coordinator)) return undefined;
   const nodes = stillPrepared(order.trace.steps).filter((node) => !isDown(node));
-  return nodes.length > 0 ? { nodes, missing: coordinator, isSilent: last.get(coordinator) === "silent" } : undefined;
+  if (nodes.length === 0) return undefined;
+  const own = order.trace.steps.flatMap(({ node, records }) => (node === coordinator ? records : []));
+  const logged = own
+    .map(({ record }) => record)
+    .filter(isEnd)
+    .find((end) => !isDiscard(end))?.outcome;
+  return { nodes, missing: coordinator, isSilent: last.get(coordinator) === "silent", logged };
 }
 
-function waitingFor({ nodes, missing, isSilent }: Waiting, outcome: End["outcome"], isBlocked: boolean): string {
+function waitingFor({ nodes, missing, isSilent, logged }: Waiting, isBlocked: boolean): string {
   const wait = `${prepared(nodes)} and cannot learn the decision, because coordinator ${missing} is ${isSilent ? "unreachable" : "down"}`;
-  const known = outcome === "undecided" ? "" : ` (its log says: ${outcome})`;
+  const known = logged === undefined ? "" : ` (its log says: ${logged})`;
   return isBlocked
     ? `Blocked: ${wait}${known}. ${nodes.length === 1 ? "Its" : "Their"} keys stay locked until ${missing} is back.`
     : `In doubt: ${wait}${known}. The survivors will elect a new coordinator.`;

@@ -5,8 +5,8 @@ import type { LogRecord } from "../../actors/record.js";
 import type { Outcome, Way } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/variants/register.js";
 import type { TraceSummary } from "../../runtime/api/cluster/tracing.js";
-import { causeOf, type Why } from "../../runtime/api/errors.js";
 import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
+import { contradicted } from "../../runtime/engines/cluster/tracing/trace-heuristics.js";
 import type { Costs } from "./account.js";
 import { CLIENT } from "./causality.js";
 import type { Diagram } from "./diagram.js";
@@ -60,7 +60,12 @@ export function outcomeText(outcome: Outcome | "undecided", isPrepared: boolean)
 }
 
 /** The first flushed record of a transaction without an outcome is a prepare record. */
-export function summaryText({ outcome, forcedWrites }: Pick<TraceSummary, "outcome" | "forcedWrites">): string {
+export function summaryText({
+  outcome,
+  forcedWrites,
+  forced,
+}: Pick<TraceSummary, "outcome" | "forcedWrites" | "forced">): string {
+  if (forced) return contradicted(forced, outcome) ? "mismatch" : "heuristic";
   return outcomeText(outcome, forcedWrites > 0);
 }
 
@@ -116,18 +121,6 @@ export function roleOf(lane: string, { coordinator }: Pick<Diagram, "coordinator
   if (lane === CLIENT) return "client";
   if (lane === REGISTER) return "decision log";
   return lane === coordinator ? "coordinator" : "participant";
-}
-
-/**
- * A coordinator cannot know whether a participant voted before it went down, and the picture may show that it did. The
- * nodes keep their wording, because `ayes replay` compares it with the text in earlier recordings.
- */
-export function reasonText(why: Why): string {
-  if (why.code === "vetoed" && why.detail === "no-next") return `${why.node ?? "a participant"} voted no`;
-  return causeOf(why)
-    .replace("went down before it voted", "went down before its vote arrived")
-    .replace(/^(\S+) did not vote in time/, "$1's vote did not arrive in time")
-    .replace(/^(.+) did not vote in time/, "the votes of $1 did not arrive in time");
 }
 
 /** Replaces the journal's names of messages and records. */

@@ -3,7 +3,7 @@
 import { type Cast, castOf } from "./account.js";
 import type { Order, Point } from "./causality.js";
 
-/** Without `ends` it still waits. A wait ends with the record of the outcome, or with the participant's own crash. */
+/** Without `ends` it still waits. A wait ends with the record of the outcome or of a heuristic decision, or with the participant's own crash. */
 export type Wait = { lane: string; missing: string; begins: Point; ends?: Point };
 
 export function waitsOf(order: Order): Wait[] {
@@ -24,6 +24,8 @@ class Watch {
   readonly #prepared = new Set<string>();
   /** The participants that have failed since they prepared. */
   readonly #failed = new Set<string>();
+  /** They wait no longer, but they do not know the outcome either. */
+  readonly #forced = new Set<string>();
   readonly #down = new Set<string>();
   readonly #open = new Map<string, Wait>();
   readonly #ended: Wait[] = [];
@@ -55,6 +57,7 @@ class Watch {
     for (const { record } of step?.records ?? []) {
       if (record.kind === "prepared") this.#prepared.add(lane);
       if (record.kind === "concluded") this.#conclude(point);
+      if (record.kind === "forced") this.#force(point);
     }
     this.#beginWaits(point);
   }
@@ -71,8 +74,16 @@ class Watch {
     const { coordinator: missing, protocol } = this.#cast;
     if (missing === undefined || !this.#down.has(missing) || (protocol === "3pc" && this.canPeerHelp())) return;
     for (const lane of this.#prepared) {
-      if (!this.#down.has(lane) && !this.#open.has(lane)) this.#open.set(lane, { lane, missing, begins });
+      const isWaiting = !this.#down.has(lane) && !this.#forced.has(lane);
+      if (isWaiting && !this.#open.has(lane)) this.#open.set(lane, { lane, missing, begins });
     }
+  }
+
+  #force(ends: Point): void {
+    const wait = this.#open.get(ends.lane);
+    if (wait) this.#ended.push({ ...wait, ends });
+    this.#open.delete(ends.lane);
+    this.#forced.add(ends.lane);
   }
 
   /** A participant that learned the outcome from its peers was not blocked. */

@@ -6,6 +6,8 @@ import { AyesError } from "../../runtime/api/errors.js";
 import type { FileTraffic } from "../../runtime/api/files.js";
 import type { Sent } from "../../runtime/encoding/file-sources.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
+import { tryOr } from "../../runtime/support/thrown-values.js";
+import type { Confirm } from "../terminal/confirm.js";
 import { EXIT, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import type { View } from "../terminal/view.js";
@@ -25,7 +27,8 @@ const ANSWER_MOST = 1024 * 1024;
 
 /**
  * Answers `{ text }` with what a terminal would show, and the exit code of a script. The text is parsed as a whole, and its first failure
- * ends it. With `byLine`, it runs like lines that are pasted at the prompt.
+ * ends it. With `byLine`, it runs like lines that are pasted at the prompt. A single deletion by prefix answers with its `question`,
+ * and runs if `confirmed` is that question.
  */
 export function statementDesk(cluster: ReturningCluster): Extra {
   return {
@@ -33,15 +36,15 @@ export function statementDesk(cluster: ReturningCluster): Extra {
     path: "/v1/statements",
     summary: "Run statements of the prompt",
     word: "statement",
-    fields: ["text", "interactive", "byLine"],
-    answer: ({ text, interactive = false, byLine = false }) => {
+    fields: ["text", "interactive", "byLine", "confirmed"],
+    answer: ({ text, interactive = false, byLine = false, confirmed }) => {
       if (typeof interactive !== "boolean") throw new AyesError("invalid", '"interactive" must be true or false');
       if (typeof byLine !== "boolean") throw new AyesError("invalid", '"byLine" must be true or false');
       if (typeof text !== "string")
         throw new AyesError("invalid", '"text" must be a string that contains the statements');
       if (text.length > TEXT_MOST)
         throw new AyesError("too-large", `"text" is longer than the limit of ${TEXT_MOST} characters`);
-      return run(cluster, text, interactive, byLine);
+      return run(cluster, text, interactive, byLine, confirmed);
     },
   };
 }
@@ -51,14 +54,23 @@ async function run(
   text: string,
   isInteractive: boolean,
   byLine: boolean,
-): Promise<{ text: string; code: number }> {
+  confirmed: unknown,
+): Promise<{ text: string; code: number; question?: string }> {
+  let question: string | undefined;
+  const ask: Confirm = async (asked) => {
+    if (asked !== confirmed) question = asked;
+    return asked === confirmed;
+  };
+  // The text is sent again with the answer, which would repeat any other statement in it.
+  const [first, second] = tryOr([], () => parse(text));
+  const mayAsk = byLine && first?.kind === "deletePrefix" && first.ambiguity === undefined && !second;
   const sheet = new Sheet();
   const printer = new Printer(VIEW, sheet, sheet);
   const refuse = () => Promise.reject(new Problem(NO_FILES));
-  const session = new Session(embedded(cluster), refuse, new TextBodies());
+  const session = new Session(embedded(cluster), refuse, new TextBodies(), ask);
   let code: number;
   try {
-    const runner = new Runner(session, printer, { isInteractive });
+    const runner = new Runner(session, printer, { isInteractive, confirm: mayAsk ? ask : undefined });
     code = byLine ? await runEachLine(runner, printer, text) : (await runner.runAll(briefStatements(text), false)).code;
     if (session.pending !== undefined)
       throw new Problem(
@@ -68,7 +80,7 @@ async function run(
     printer.fail(failureOf(error), { text });
     code = EXIT.usage;
   }
-  return { text: sheet.text, code };
+  return { text: sheet.text, code, ...(question !== undefined && { question }) };
 }
 
 /** A failure ends only its own line. Returns the worst exit code. */

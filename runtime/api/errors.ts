@@ -149,7 +149,7 @@ function isUnanswered({ code, detail }: Why): boolean {
 const FORCED_NO = "the node was told to vote no once, by the rule no-next or the crash point vote-no";
 
 /** The detail of this vote is the bare name of its rule, which is stored in logs. */
-function isForcedNo({ code, detail }: Why): boolean {
+export function isForcedNo({ code, detail }: Why): boolean {
   return code === "vetoed" && detail === "no-next";
 }
 
@@ -175,6 +175,18 @@ export function causeOf(why: Why): string {
   const needsIntroduction = introduction !== undefined && !reason.includes(introduction) && !isComplete;
   const what = reason === "" ? says : needsIntroduction ? `${introduction}: ${reason}` : reason;
   return `${what}${about.length > 0 ? ` (${about.join(", ")})` : ""}`;
+}
+
+/**
+ * The cause as a trace shows it. A coordinator cannot know whether a participant voted before it went down, and the picture
+ * may show that it did. The nodes keep their wording, because `ayes replay` compares it with the text in earlier recordings.
+ */
+export function reasonText(why: Why): string {
+  if (isForcedNo(why)) return `${why.node ?? "a participant"} voted no`;
+  return causeOf(why)
+    .replace("went down before it voted", "went down before its vote arrived")
+    .replace(/^(\S+) did not vote in time/, "$1's vote did not arrive in time")
+    .replace(/^(.+) did not vote in time/, "the votes of $1 did not arrive in time");
 }
 
 /** Returns the message of an error without the advice, for callers that have better advice. */

@@ -41,7 +41,7 @@ export type JobQuery = {
   state?: JobFilter["state"] | undefined;
   /** Only the jobs of this group. */
   group?: string | undefined;
-  /** Only the jobs whose latest error contains this text. */
+  /** Only the jobs whose latest error contains this text outside of its stack frames. */
   error?: string | undefined;
   /** Only the jobs with this cause of failure. */
   cause?: string | undefined;

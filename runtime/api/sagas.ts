@@ -127,6 +127,8 @@ export type SagaInfo = {
   waitingFor?: { kind: "sleep" | "wait" | "child"; name: string; until?: number; retrying?: true }[];
   /** Set once compensation has begun. The job can then not be retried. `blocked` means that a compensation is dead-lettered. */
   compensation?: "running" | "blocked" | "done";
+  /** The steps whose compensations were cancelled or removed. They have not been undone, even if `compensation` is `done`. */
+  notUndone?: string[];
   /** For a compensation: the step that it undoes. Only `queue.get()` returns it, and leaves out a large result. */
   undoing?: Undoing;
   /** For a child: the job that has sent it, and the name of that step. Only `queue.get()` returns it. */

@@ -1,5 +1,6 @@
 /** Retries, runs, cancels or removes all jobs that match a filter. Each batch commits alone, so an action can stop anywhere and be repeated. */
 
+import { hash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../api/errors.js";
 import type { JobState } from "../api/jobs.js";
@@ -38,6 +39,8 @@ export class BulkRun {
   skipped = 0;
   /** When the first job was read. Later jobs are left alone, so the action ends under load and spares the compensations that it sends. */
   asOf: number | undefined;
+  /** The fingerprints of the only jobs that `run` may change. `count` sets them, because times cannot prove which jobs it has seen. */
+  counted: ReadonlySet<string> | undefined;
   readonly #jobs: BulkJobs;
   readonly #queue: string;
   readonly #action: BulkAction;
@@ -59,18 +62,19 @@ export class BulkRun {
     });
   }
 
-  /** Counts the jobs that `run` would change. */
+  /** Counts the jobs that `run` would change, and limits `run` to them. */
   async count(): Promise<number> {
-    let count = 0;
+    const counted = new Set<string>();
     this.skipped = 0;
     for await (const jobs of this.#batches(new Set(this.#states))) {
       const plan =
         this.#action === "retry" ? await this.#jobs.sagas.operations.previewRetry(jobs) : { jobs, failures: [] };
-      count += plan.jobs.length;
+      for (const job of plan.jobs) counted.add(fingerprintOf(job));
       this.skipped += jobs.length - plan.jobs.length;
       this.repeated = [...this.repeated, ...plan.failures.filter(({ runsAgain }) => runsAgain)].slice(0, MAX_REPEATED);
     }
-    return count;
+    this.counted = counted;
+    return counted.size;
   }
 
   /** `shouldStop` is asked before each batch. Resolves with false if it has stopped the action. */
@@ -86,6 +90,7 @@ export class BulkRun {
         const changed = await this.#jobs.sagas.operations.changeMany({ action, queue, jobs, keepMs });
         this.changed += changed;
         this.skipped += jobs.length - changed;
+        if (this.changed === this.counted?.size) break;
       }
       return true;
     } catch (error) {
@@ -113,13 +118,20 @@ export class BulkRun {
     }
   }
 
+  /** Whether a job that has run since `asOf` is left out. A counted job that is waiting again is still the job that was meant. */
+  get #excludesLaterRuns(): boolean {
+    const { state } = this.#filter;
+    return state !== undefined && !(this.counted && state === "waiting");
+  }
+
   #selects(job: JobSummary, now: number): boolean {
-    const { state, only, matcher } = this.#filter;
+    const { only, matcher } = this.#filter;
     // A time in the future comes from a wrong clock, and must not put its job out of reach.
     const isLater = (time = 0): boolean => time > (this.asOf ?? now) && time <= now;
     const restarts = this.#action === "retry" || this.#action === "run";
-    if (isLater(job.sentAt) || ((restarts || state !== undefined) && isLater(job.finishedAt ?? job.startedAt)))
+    if (isLater(job.sentAt) || ((restarts || this.#excludesLaterRuns) && isLater(job.finishedAt ?? job.startedAt)))
       return false;
+    if (this.counted?.has(fingerprintOf(job)) === false) return false;
     // An internal job carries an event or a cancellation for a saga that the filter may not match.
     if (!restarts && job.state !== "failed" && internalKindOf(job.id)) return false;
     if (this.#action === "run" && job.kind === "ready") return false;
@@ -138,6 +150,11 @@ export class BulkRun {
       next: "repeat the action to change the remaining jobs",
     });
   }
+}
+
+/** An id can be used again, and `sentAt` tells its jobs apart. 48 bits keep the list short enough to travel through a browser. */
+function fingerprintOf({ id, sentAt }: JobSummary): string {
+  return hash("sha256", `${sentAt} ${id}`, "base64url").slice(0, 8);
 }
 
 /** `{ group: user.tenant }` with an undefined tenant, or a promise of a filter, must not select all jobs. */

@@ -29,7 +29,7 @@ export type JobStatus = Pick<
   JobInfo,
   "id" | "attempt" | "sentAt" | "dueAt" | "group" | "error" | "leaseExpiresAt" | "blockedBy"
 > &
-  Pick<SagaInfo, "waitingFor" | "compensation"> &
+  Pick<SagaInfo, "waitingFor" | "compensation" | "notUndone"> &
   Partial<Pick<ScheduleStatus, "pattern" | "timeZone">> & { state: JobState | "scheduled"; data?: Value };
 
 export type ScheduleStatus = { queue: string; name?: string; pattern: string; timeZone: string; dueAt: number };

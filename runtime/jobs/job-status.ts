@@ -10,7 +10,7 @@ export type Status = { label: string; detail: string; tone: Tone };
 
 type Described = Pick<
   JobInfo,
-  "state" | "attempt" | "dueAt" | "leaseExpiresAt" | "waitingFor" | "compensation" | "blockedBy"
+  "state" | "attempt" | "dueAt" | "leaseExpiresAt" | "waitingFor" | "compensation" | "notUndone" | "blockedBy"
 >;
 type TimeText = (at: number) => string;
 
@@ -37,6 +37,8 @@ export function statusOf(job: Described, now: number, timeText: TimeText): Statu
     return { label: "lease expired", detail: `at ${timeText(leaseExpiresAt ?? now)}`, tone: "bad" };
   }
   const tone = state === "failed" || compensation === "blocked" ? "bad" : state === "done" ? "good" : "faint";
+  if (compensation === "done" && job.notUndone)
+    return { label: state, detail: "and a compensation was skipped", tone: "bad" };
   return { label: state, detail: compensation ? COMPENSATION[compensation] : "", tone };
 }
 

@@ -1,7 +1,7 @@
 /** Checks queries for traces, and finds the transactions that fit one. */
 
 import type { TraceQuery, TraceSummary } from "../api/cluster/tracing.js";
-import { explain } from "../api/errors.js";
+import { explain, reasonText } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import { checkChoice, mustBe } from "./expectations.js";
 import { checkInteger, checkMs } from "./numbers.js";
@@ -38,7 +38,8 @@ export function fitsTraceQuery(summary: TraceSummary, asked: TraceQuery, now: nu
     (node === undefined || summary.nodes.includes(node)) &&
     (outcome === undefined || summary.outcome === outcome) &&
     (reason === undefined ||
-      (summary.why !== undefined && `${summary.why.code} ${explain(summary.why)}`.includes(reason))) &&
+      (summary.why !== undefined &&
+        `${summary.why.code} ${explain(summary.why)} ${reasonText(summary.why)}`.includes(reason))) &&
     (olderThanMs === undefined || now - summary.startedAt > olderThanMs)
   );
 }

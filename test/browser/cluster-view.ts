@@ -139,7 +139,7 @@ export async function keyboardIsEnough(t: Test, visit: Visit): Promise<void> {
     names.push((await focused.innerText()).trim());
     t.equal(await focused.evaluate((element) => getComputedStyle(element).outlineStyle), "solid");
   }
-  for (const name of ["Cluster", "In doubt", "Data", "Kill", "Pause"]) {
+  for (const name of ["Cluster", "In doubt", "Keys", "Kill", "Pause"]) {
     t.ok(
       names.some((found) => found.startsWith(name)),
       `Tab comes to ${name}`,

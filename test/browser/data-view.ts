@@ -25,7 +25,7 @@ export async function hostileTextIsText(t: Test, visit: Visit, stage: Stage): Pr
   const cells = await visit.texts(".compared td");
   t.ok(cells.includes(JSON.stringify("<script>alert(1)</script>")));
   await visit.see(".compared", "\\u202ertl\\u202c \\u0007bell \\u200bzero");
-  await visit.press("Files");
+  await visit.open("files");
   await visit.see(".compared th", "f/<img src=x onerror=");
   await visit.open("transactions");
   await visit.see(".row", "<b onclick=\"alert('id')\">שלום");
@@ -95,6 +95,26 @@ export async function statementsRun(t: Test, visit: Visit): Promise<void> {
   await visit.see(".answer pre.bad", "not found");
   await line.press("ArrowUp");
   t.equal(await line.inputValue(), "get nothing-here");
+  await line.press("ArrowDown");
+  await line.fill("a draft");
+  for (const key of ["ArrowUp", "ArrowDown"]) await line.press(key);
+  t.equal(await line.inputValue(), "a draft");
+  const run = async (text: string): Promise<void> => {
+    await line.fill(text);
+    await visit.press("Run");
+  };
+  const puts = Array.from({ length: 15 }, (_, index) => `put typed/${index} 1`);
+  await run(["begin", ...puts, "check typed absent", "commit"].join("\n"));
+  await visit.see(".answer pre.bad", "check-failed");
+  const hidden =
+    "document.querySelector('.answer').getBoundingClientRect().bottom - document.querySelector('.ran').getBoundingClientRect().bottom";
+  t.ok((await page.evaluate<number>(hidden)) < 2, "the end of the answer is in view");
+  await run("begn\nput typed/lost 1\ncommit");
+  await run("put typed/a 1; put typed/b 1");
+  await run("del typed/ --prefix");
+  await visit.see("dialog", 'Delete 2 keys with the prefix "typed/"?');
+  await visit.press("Delete", "dialog");
+  await visit.see(".answer pre", "deleted 2 keys");
   await page.getByRole("searchbox").fill("typ");
   await visit.see(".under", /^.*1 key, the same on n1, n2, n3/);
 }
@@ -105,7 +125,7 @@ export async function editsLoseNothing(t: Test, visit: Visit, stage: Stage): Pro
   const put = (value: object) => stage.tell("v1/transactions", { operations: [{ op: "put", key, value, expiresAt }] });
   const stored = () => stage.tell("v1/snapshot", { keys: [key], expiries: true });
   const save = async (meanwhile?: () => Promise<unknown>): Promise<void> => {
-    await visit.press(`Edit ${key}`);
+    await visit.press(`Edit ${JSON.stringify(key)}`);
     const field = visit.page.getByRole("textbox", { name: "Value" });
     await field.fill((await field.inputValue()).replace("free", "team"));
     await meanwhile?.();
@@ -155,7 +175,7 @@ export async function writersAreNamed(_t: Test, visit: Visit, stage: Stage): Pro
   await page.locator(".writer a").click();
   await visit.see(".chip", "authored/key");
   await visit.see("[data-outcome=committed]");
-  await visit.open("data?of=files&prefix=authored/");
+  await visit.open("files?prefix=authored/");
   await page.locator(".file summary").click();
   await visit.see(".file pre", "read me");
 }

@@ -39,7 +39,7 @@ if (browser) {
     await page.keyboard.press("Enter");
     t.equal(await page.evaluate("document.activeElement.id"), "main");
     t.match(page.url(), /#\/data$/);
-    t.equal(await page.title(), "Data · Ayes");
+    t.equal(await page.title(), "Keys · Ayes");
   });
 
   t.test("a view that is left does not take the address back", async (t) => {
@@ -59,7 +59,7 @@ if (browser) {
     await visit.press("Kill", 'tr[data-node="n2"]');
     await visit.see("dialog", "Kill n2?");
     await page.goBack();
-    await visit.see("main h1", "Data");
+    await visit.see("main h1", "Keys");
     await visit.miss("dialog");
   });
 

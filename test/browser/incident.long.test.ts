@@ -43,6 +43,8 @@ if (browser) {
       await visit.press(`${action} all`, row);
       await visit.see("dialog h2", `${action} ${count} dead-lettered jobs of mails?`);
       await visit.press(action, "dialog");
+      await visit.see("dialog", `Changed ${count} jobs, and left out 0.`);
+      await visit.press("Close", "dialog");
       await visit.miss(row);
     }
     t.match(await mails.counts(), { ready: 140, retrying: 30, failed: 10, cancelled: 0 });

@@ -136,10 +136,10 @@ if (browser) {
     const before = await expiry();
     await visit.see("dialog [role=alert]");
     await visit.press("Cancel");
-    await visit.see(".key-table", '{"total":71}');
+    await visit.see(".compared", '{"total":71}');
     t.ok(await fits());
     await edit();
-    await visit.see(".key-table", '{"total":75}');
+    await visit.see(".compared", '{"total":75}');
     t.same((await app.get("orders/7")).value, { total: 75 });
     t.match([before, await expiry()], [[Number], before], "the key keeps its expiry");
   });
@@ -159,8 +159,8 @@ if (browser) {
       Array.from({ length: 51 }, (_, n) => ({ op: "writeFile", path: `notes/${n + 10}`, content: `note ${n}` })),
     );
     await page.goto(`${origin}/ops/#/files`);
-    await visit.see(".key-table", "notes/10");
-    await page.getByRole("link", { name: "Next" }).click();
+    await visit.see(".compared", "notes/10");
+    await visit.press("Next");
     await page.getByText("notes/60").click();
     await visit.see(".file", "note 50");
     t.ok(await fits());
@@ -168,9 +168,9 @@ if (browser) {
 
   t.test("a read-only dashboard offers no changes", async (t) => {
     await page.goto(`${origin}/view#/data`);
-    await visit.see(".key-table", "orders/7");
+    await visit.see(".compared", "orders/7");
     await visit.see(".bar", "read-only");
-    t.equal(await page.locator("main button").count(), 0);
+    t.equal(await page.locator("main button:enabled").count(), 0);
   });
 
   t.test("a cluster shows its nodes and its dead-lettered jobs, and nothing that needs its own server", async (t) => {

@@ -70,11 +70,12 @@ if (browser) {
 
   see("a message reaches all, and is an HTTP request", async (t) => {
     await ann.page.getByLabel("Message to all").fill(hostile);
-    await ann.press("Send");
+    await ann.page.getByRole("button", { name: "Send" }).dblclick();
     await bob.see(".said", /^\[ann\] \d\d:\d\d:\d\d: /);
     await bob.page.locator(".said summary").click();
     await bob.see(".request", /^POST \/v1\/room\/messages HTTP\/1\.1\nhost: .*\nuser-agent: .*/);
     await picture(t, bob, "message");
+    t.equal(await bob.page.locator(".said").count(), 1, "a double click sends it once");
     t.equal(await bob.page.locator("main img, main script, main b:not(.part b)").count(), 0, "a text stays a text");
   });
 

@@ -40,7 +40,16 @@ if (browser) {
     await signIn(reader);
     await visit.see('[data-node="n1"] [data-state="up"]');
     t.equal(await page.getByRole("button", { name: "Kill" }).count(), 0);
-    t.same(await visit.texts("nav a"), ["Cluster", "Transactions", "In doubt", "Vote", "Data", "Jobs", "Load"]);
+    t.same(await visit.texts("nav a"), [
+      "Cluster",
+      "Transactions",
+      "In doubt",
+      "Vote",
+      "Keys",
+      "Files",
+      "Jobs",
+      "Load",
+    ]);
     const [cookie] = await page.context().cookies();
     t.match(cookie, { httpOnly: true, sameSite: "Strict" });
     t.equal(await page.evaluate("document.cookie"), "", "no script can read it");
@@ -79,7 +88,7 @@ if (browser) {
     await signIn(admin);
     await visit.open("cluster");
     await visit.see('[data-node="n1"] button', "Kill");
-    t.equal(await page.locator("nav a").count(), 9);
+    t.equal(await page.locator("nav a").count(), 10);
     t.same(visit.wrongs, []);
   });
 }

@@ -175,6 +175,11 @@ export const TRIALS: Record<string, Trial> = {
   "scan limit": limit("entries"),
   "scan reverse": scanned("true", ["many/219", 100]),
   "scan values": { value: "false", see: ({ body }) => body.entries[0].value, gives: undefined, otherwise: 1 },
+  "scan expiries": {
+    ...{ value: "true", others: { prefix: "lease" }, gives: Date.UTC(2099, 0), otherwise: undefined },
+    prepare: (cluster) => cluster.put("lease", 1, { expiresAt: Date.UTC(2099, 0) }),
+    see: ({ body }) => body.entries[0].expiresAt,
+  },
   ...withJson("clear", CLEAR),
   "clear limit": {
     ...cleared("3", 3, { prefix: "more/" }, MANY.length),

@@ -6,7 +6,7 @@ import { BAD, Id, IdPath, json, Key, NOT_JSON, type Operations, Problem } from "
 
 const NodeName = z.string().meta({ example: "n2" });
 const Outcome = z.enum(["committed", "aborted"]);
-const Forced = z
+export const Forced = z
   .object({
     node: NodeName,
     outcome: Outcome,

@@ -34,6 +34,9 @@ const ScanText = z
     limit: Limit,
     reverse: z.boolean().describe("If true, keys are returned in descending order."),
     values: z.boolean().describe("If false, only keys are returned."),
+    expiries: z
+      .boolean()
+      .describe("If true, the values are read again with their `expiresAt`, so they can be newer than the page."),
   })
   .partial();
 const BoundsJson = z.object({ prefixJson: KeyJson, startJson: KeyJson, endJson: KeyJson }).partial();
@@ -43,7 +46,13 @@ const Scan = ScanText.extend({
   end: Bound.optional(),
 }).openapi("Scan");
 const EntryBody = z
-  .object({ key: Key, value: Json.optional(), bytes: z.string().optional(), version: z.string().optional() })
+  .object({
+    key: Key,
+    value: Json.optional(),
+    bytes: z.string().optional(),
+    version: z.string().optional(),
+    expiresAt: z.number().optional(),
+  })
   .openapi("Entry");
 const READING = { replica: z.string(), read: z.enum(["linearizable", "committed"]), waited: z.boolean() };
 const Page = z
@@ -93,7 +102,7 @@ export const readOperations: Operations = {
   clear: {
     summary: "Delete all keys with a prefix or in a range",
     request: {
-      query: ScanText.omit({ values: true })
+      query: ScanText.omit({ values: true, expiries: true })
         .extend({ limit: z.int().min(1).optional().describe("The most keys to delete. Default: all.") })
         .extend({ all: z.boolean().optional().describe("Deletes all keys. An empty prefix is refused.") })
         .extend(BoundsJson.shape)

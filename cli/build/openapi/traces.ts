@@ -2,6 +2,7 @@
 
 import { z } from "@hono/zod-openapi";
 import { DEFAULT_ENTRIES, LIMITS } from "../../../runtime/api/limits.js";
+import { Forced } from "./doubt.js";
 import { BAD, DOWN, IdPath, json, Key, media, type Operations, Problem } from "./schemas.js";
 
 const Step = z.object({
@@ -52,6 +53,7 @@ const Summary = z
     files: z.array(z.string()).optional(),
     nodes: z.array(z.string()),
     startedAt: z.number(),
+    forced: z.array(Forced).optional(),
     tookMs: z.number().optional(),
     messages: z.int(),
     forcedWrites: z.int(),

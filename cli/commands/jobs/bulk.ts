@@ -90,7 +90,14 @@ async function runWithBar(bulk: BulkRun, queue: string, action: BulkAction, { ye
         done: bulk.changed,
         of: total ?? 0,
       }));
+  const { skipped } = bulk;
   await bulk.run().finally(hide);
+  if (total === undefined) return bulk.changed;
+  bulk.skipped = skipped;
+  if (bulk.changed < total)
+    printWarning(
+      `${counted(total - bulk.changed, "job")} of ${total} had changed since the count, and had to be left out`,
+    );
   return bulk.changed;
 }
 

@@ -8,6 +8,8 @@ export class Refusal extends Error {
   readonly code: ErrorCode | "unreachable";
   /** Advice on what to do about the error. */
   readonly next: string;
+  /** The file that the error is about. */
+  file?: string | undefined;
 
   constructor(code: ErrorCode | "unreachable", message: string, next: string) {
     super(message);
@@ -21,7 +23,7 @@ export class Refusal extends Error {
   }
 }
 
-type Problem = { error?: { code: ErrorCode; message: string; next: string } };
+type Problem = { error?: { code: ErrorCode; message: string; next: string; file?: string } };
 
 const PATIENCE_MS = 10_000;
 
@@ -43,9 +45,40 @@ export function ask<Answer>(
 }
 
 /** Changes something; `word` says that it is meant. */
-export function tell<Answer>(path: string, word: string, body: object = {}, method = "POST"): Promise<Answer> {
+export function tell<Answer>(
+  path: string,
+  word: string,
+  body: object = {},
+  method = "POST",
+  patienceMs = 6 * PATIENCE_MS,
+): Promise<Answer> {
   const headers = { "content-type": "application/json", "x-ayes": word };
-  return send<Answer>(path, { method, headers, body: JSON.stringify(body) }, 6 * PATIENCE_MS);
+  return send<Answer>(path, { method, headers, body: JSON.stringify(body) }, patienceMs);
+}
+
+/** Streams a file from the disk. `fetch` cannot report the progress of that. */
+export async function upload<Answer>(
+  path: string,
+  file: File,
+  signal: AbortSignal,
+  sent: (bytes: number) => void,
+): Promise<Answer> {
+  const request = new XMLHttpRequest();
+  request.open("POST", path);
+  request.setRequestHeader("content-type", "application/octet-stream");
+  request.setRequestHeader("x-ayes", "files");
+  request.upload.onprogress = ({ loaded }) => sent(loaded);
+  signal.addEventListener("abort", () => request.abort());
+  if (!signal.aborted) {
+    request.send(file);
+    await new Promise((resolve) => request.addEventListener("loadend", resolve));
+  }
+  if (signal.aborted) throw new Refusal("unreachable", "the upload was stopped, so nothing was written", "");
+  if (request.status === 0)
+    throw new Refusal("unreachable", "the upload broke off, so nothing was written", "check the file and the network");
+  // Only the login of a mounted dashboard redirects, and its page has the status 200.
+  const status = request.status === 200 ? 401 : request.status;
+  return answerIn(new Response(request.responseText, { status }), "POST");
 }
 
 async function send<Answer>(path: string, request: RequestInit, patienceMs = PATIENCE_MS): Promise<Answer> {
@@ -56,21 +89,26 @@ async function send<Answer>(path: string, request: RequestInit, patienceMs = PAT
     const next = request.method === "GET" ? "see whether it runs" : "see whether it runs, and whether this took effect";
     throw new Refusal("unreachable", "the server does not answer", next);
   }
+  return answerIn(response, request.method);
+}
+
+async function answerIn<Answer>(response: Response, method: string | undefined): Promise<Answer> {
   const parsed: unknown = await response.json().catch(() => undefined);
   const body = (parsed ?? {}) as Answer & Problem;
   isSignedOut.value = isOfLogin(response, body);
   if (isSignedOut.value) throw new Refusal("unauthenticated", "you are not signed in", "reload the page");
-  if (response.ok && parsed === undefined && request.method === "GET")
+  if (response.ok && parsed === undefined && method === "GET")
     throw new Refusal("unreachable", "the response was cut off or is not JSON", "check the connection");
   if (response.ok) return body;
   if (body.error?.code === "unauthenticated") isStranger.value = true;
   const { code = "assertion", message = `the server answered ${response.status}`, next = "" } = body.error ?? {};
   // People type one key into a field, and the page shows what a shell has to ask for.
-  throw new Refusal(
+  const refusal = new Refusal(
     code,
     message.replace(/^operations\[\d+\]\./, "the "),
     next.replace(/ \([^()]*see `ayes status`\)/, ""),
   );
+  throw Object.assign(refusal, { file: body.error?.file });
 }
 
 /** A redirect to a login page ends with the status 200, which must not count as the success of a change. */

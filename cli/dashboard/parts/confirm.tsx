@@ -14,7 +14,8 @@ export type Question = {
   yes: string;
   /** Label of the button that declines. Default: "Cancel". */
   no?: string | undefined;
-  act(): Promise<unknown>;
+  /** If it resolves with a text, the dialog stays open to report that. */
+  act(fields: FormData): Promise<unknown>;
 };
 
 const asked = signal<Question | undefined>(undefined);
@@ -24,50 +25,73 @@ export function confirm(question: Question): void {
   asked.value = question;
 }
 
+function withdraw(): void {
+  asked.value = undefined;
+}
+
+/** For an action that needs no question. A failure opens a dialog, which offers another try. */
+export function attempt(title: string, act: () => Promise<unknown>): void {
+  act().catch((error: Refusal) =>
+    confirm({ title, body: <Alert>{error.text}</Alert>, yes: "Try again", no: "Close", act }),
+  );
+}
+
 /** The question that is open, if any. Escape is no. */
 export function Confirmation() {
   const question = asked.value;
   return question ? <Dialog key={question.title} question={question} /> : null;
 }
 
+/** A refusal moves the buttons, so the second half of a double click would press another one. */
+function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail < 2 || !(event.target instanceof HTMLButtonElement)) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
 function Dialog({ question: { title, body, yes, no = "Cancel", act } }: { question: Question }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [busy, setBusy] = useState(false);
   const [failure, setFailure] = useState<string | undefined>(undefined);
+  const [report, setReport] = useState<string | undefined>(undefined);
   const close = () => dialog.current?.close();
   useEffect(() => {
     dialog.current?.showModal();
     // Another view is another subject.
     addEventListener("hashchange", close);
-    return () => removeEventListener("hashchange", close);
+    return () => {
+      removeEventListener("hashchange", close);
+      if (asked.value?.title === title) withdraw();
+    };
   }, []);
   const agree = async (event: Event) => {
     event.preventDefault();
     setBusy(true);
     try {
-      await act();
-      close();
+      const result = await act(new FormData(event.target as HTMLFormElement));
+      if (typeof result !== "string") return close();
+      setFailure(undefined);
+      setReport(result);
     } catch (error) {
       setFailure(error instanceof Refusal ? error.text : String(error));
       setBusy(false);
     }
   };
-  const closed = () => {
-    asked.value = undefined;
-  };
   return (
-    <dialog ref={dialog} onClose={closed} aria-labelledby="question">
-      <form onSubmit={agree}>
+    <dialog ref={dialog} onClose={withdraw} aria-labelledby="question">
+      <form onSubmit={agree} onClickCapture={ignoreSecondClick}>
         <h2 id="question">{title}</h2>
-        {body}
+        {report === undefined ? body : <p role="status">{report}</p>}
         <Alert>{failure}</Alert>
         <p class="actions">
-          <button type="button" onClick={close}>
-            {no}
+          <button type="button" onClick={close} ref={(button) => void (report && button?.focus())}>
+            {report === undefined ? no : "Close"}
           </button>
-          <button type="submit" class="strong" disabled={busy}>
-            {busy ? "…" : yes}
-          </button>
+          {report === undefined && (
+            <button type="submit" class="strong" disabled={busy}>
+              {busy ? "…" : yes}
+            </button>
+          )}
         </p>
       </form>
     </dialog>

@@ -1,7 +1,7 @@
 /** Controls that several views share. */
 
 import type { TextareaHTMLAttributes } from "preact";
-import { hrefOf, refine, route } from "./route.js";
+import { refine, route } from "./route.js";
 
 export type LinesProps = Omit<TextareaHTMLAttributes, "value"> & { value: string; change(value: string): void };
 
@@ -22,24 +22,14 @@ export function LinesField({ change, ...props }: LinesProps) {
   );
 }
 
-export function PrefixField({ hint, of = "" }: { hint: string; of?: string }) {
+export function PrefixField({ hint }: { hint: string }) {
   return (
     <input
       type="search"
       placeholder={hint}
       aria-label="Prefix"
       value={route.value.query.get("prefix") ?? ""}
-      onInput={({ currentTarget }) => refine({ prefix: currentTarget.value, of })}
+      onInput={({ currentTarget }) => refine({ prefix: currentTarget.value })}
     />
-  );
-}
-
-/** Leads to another page of the same list. */
-export function PageLink({ text, ...place }: { text: string; from?: string; after?: string }) {
-  const { view, query } = route.value;
-  return (
-    <a class="button" href={hrefOf(view, undefined, { prefix: query.get("prefix") ?? "", ...place })}>
-      {text}
-    </a>
   );
 }

@@ -28,8 +28,9 @@ export function Chips({ keys, files, most }: { keys: readonly Key[]; files: read
   );
 }
 
+/** A string that could be mistaken for JSON is quoted, so different keys never look alike. */
 export function keyText(key: Key): string {
-  return typeof key === "string" ? key : JSON.stringify(key);
+  return typeof key === "string" && !/^["[]/.test(key) ? key : JSON.stringify(key);
 }
 
 /** The files among the locked paths: a file locks its folder, too. */

@@ -28,7 +28,7 @@ export function Advice({ children }: { children: string }) {
 
 /** Several lines of it, as they stand. */
 export function Lines({ children, class: named }: { children: string; class?: string | undefined }) {
-  const lines = children.split("\n").map(visible).join("\n");
+  const lines = children.split(/\r?\n/).map(visible).join("\n");
   return (
     <pre class={named} dir="ltr">
       {lines}

@@ -16,11 +16,12 @@ export function Conversation({ lines, send }: ConversationProps) {
   useLayoutEffect(() => list.current?.scrollTo(0, list.current.scrollHeight), [last]);
   const submit = (event: Event) => {
     event.preventDefault();
-    const done = () => {
-      setText("");
-      setProblem("");
-    };
-    void send("messages", { text }).then(done, (error: Refusal) => setProblem(error.message));
+    setText("");
+    setProblem("");
+    send("messages", { text }).catch((error: Refusal) => {
+      setProblem(error.message);
+      setText((typed) => typed || text);
+    });
   };
   return (
     <section class="talk">

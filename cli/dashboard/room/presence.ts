@@ -78,7 +78,7 @@ async function stay(place: Place, signal: AbortSignal, listener: Listener): Prom
     try {
       await follow(place.seat, lines.current.at(-1)?.number ?? 0, signal, hear);
     } catch (error) {
-      const isForgotten = error instanceof Refusal && error.code === "not-found";
+      const isForgotten = error instanceof Refusal && ["not-found", "unauthenticated"].includes(error.code);
       if (isForgotten && !signal.aborted && (await comeBack(remembered() ?? place, listener))) return;
     }
     if (!signal.aborted) lose();

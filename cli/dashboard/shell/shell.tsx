@@ -7,7 +7,7 @@ import { ask, isSignedOut, isStranger, tell } from "../live/ask.js";
 import { cluster, engine, heardAt, now, reachable } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
 import { may, session, signOut } from "../live/session.js";
-import { Confirmation } from "../parts/confirm.js";
+import { attempt, Confirmation } from "../parts/confirm.js";
 import { hrefOf, route } from "../parts/route.js";
 import { Text, visible } from "../parts/text.js";
 import { shownTheme, switchTheme } from "../parts/theme.js";
@@ -45,7 +45,7 @@ export function Shell() {
         {open && <open.View key={`${open.name}/${subject ?? ""}`} subject={subject} />}
       </main>
       <footer>{!isStranger.value && <Whereabouts />}</footer>
-      <Confirmation />
+      {!isStranger.value && <Confirmation />}
     </>
   );
 }
@@ -81,7 +81,12 @@ function SignOut() {
   const name = isStranger.value ? undefined : session.value?.name;
   if (name === undefined) return null;
   return (
-    <button type="button" class="quiet theme" onClick={() => void signOut()} title={`You are ${name}`}>
+    <button
+      type="button"
+      class="quiet theme"
+      onClick={() => attempt("You are still signed in", signOut)}
+      title={`You are ${name}`}
+    >
       Sign out
     </button>
   );
@@ -116,7 +121,12 @@ function Holding() {
   return (
     <p class="notice warn" role="status">
       Stepping is on, so transactions wait for <code>step</code> at the prompt.{" "}
-      <button type="button" onClick={() => void tell("v1/step", "chaos", { on: false }, "PUT").then(again, again)}>
+      <button
+        type="button"
+        onClick={() =>
+          attempt("Stepping is still on", () => tell("v1/step", "chaos", { on: false }, "PUT").then(again))
+        }
+      >
         Turn stepping off
       </button>
     </p>

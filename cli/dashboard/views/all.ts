@@ -6,11 +6,10 @@ import type { Call } from "../../../runtime/engines/calls/table.js";
 import { cluster } from "../live/cluster.js";
 import { has, mayWithChaos, session } from "../live/session.js";
 import { ClusterView } from "./cluster.js";
-import { ReplicasView } from "./data.js";
+import { FilesView } from "./data/files.js";
+import { KeysView } from "./data/keys.js";
 import { DoubtView, stuckDoubts } from "./doubt.js";
-import { FilesView } from "./files.js";
 import { JobsView } from "./jobs/jobs.js";
-import { KeysView } from "./keys.js";
 import { LabView } from "./lab.js";
 import { LoadView } from "./load.js";
 import { OverviewView } from "./overview/overview.js";
@@ -44,9 +43,8 @@ const VIEWS: readonly View[] = [
   { name: "doubt", title: "In doubt", View: DoubtView, count: stuckDoubts },
   { name: "vote", title: "Vote", View: VoteView, count: openBallots, needs: "ballots" },
   { name: "playground", title: "Playground", View: PlaygroundView, needs: "record" },
-  { name: "data", title: "Data", View: ReplicasView, with: "server" },
-  { name: "data", title: "Keys", View: KeysView, without: "server" },
-  { name: "files", title: "Files", View: FilesView, without: "server" },
+  { name: "data", title: "Keys", View: KeysView },
+  { name: "files", title: "Files", View: FilesView },
   { name: "jobs", title: "Jobs", View: JobsView, needs: "metrics" },
   { name: "load", title: "Load", View: LoadView, needs: "metrics", with: "server" },
   { name: "tours", title: "Tours", View: LabView, needs: "record" },

@@ -137,7 +137,7 @@ function DoubtCard({ doubt, nodes, locks, logs, forcing }: DoubtProps) {
   return (
     <article class={missing.length > 0 ? "card stuck" : "card"} data-txn={txn}>
       <Heading txn={txn} ageMs={ageMs} isOld={ageMs >= OLD_MS} />
-      <p>{explain(doubt, nodes)}</p>
+      <p>{linkText(doubt) + explain(doubt, nodes)}</p>
       <dl>
         <dt>What each log proves</dt>
         <dd class="chips">
@@ -195,6 +195,12 @@ function Awaited({ names, missing, nodes }: AwaitedProps) {
 function Locked({ doubt: { keys, files = [] } }: { doubt: InDoubtStatus }) {
   if (keys.length + files.length === 0) return <span class="faint">nothing that is known here</span>;
   return <Chips keys={keys} files={files} most={SHOWN_MOST} />;
+}
+
+function linkText({ waitingFor }: InDoubtStatus): string {
+  const link = cluster.value?.links?.find(({ between }) => between.some((id) => waitingFor.includes(id)));
+  if (!link) return "";
+  return `The link between ${link.between.join(" and ")} is ${link.cut ? "cut" : `slowed by ${spanText(link.delayMs)}`}. `;
 }
 
 /** Explains in one sentence why it is not decided. */

@@ -149,7 +149,7 @@ const TONES = { committed: "good", aborted: "bad", undecided: "warn" } as const;
 
 export function Ending({ diagram: { end, source }, isOurs = false }: { diagram: Diagram; isOurs?: boolean }) {
   const { outcome, sentence, winner, learned, blocked, isSplit } = end;
-  const tone = isSplit ? "bad" : TONES[outcome];
+  const tone = isSplit || end.heuristic === "mismatch" ? "bad" : TONES[outcome];
   return (
     <div class={`card ending ${blocked ? "is-blocked" : tone}`} data-outcome={outcome}>
       <p class="sentence">

@@ -196,7 +196,12 @@ function causesOutage(node: NodeStatus, status: Status): boolean {
   return stopped === "all" || stopped === "some" || (stopped === "two-phase" && status.protocol === "2pc");
 }
 
-function well({ nodes, inDoubt }: Status): Headline {
+function well({ nodes, inDoubt, links = [] }: Status): Headline {
+  const slow = links.find(({ delayMs }) => delayMs >= OLD_MS);
+  if (slow) {
+    const says = `The link between ${listed(slow.between)} is slowed by ${spanText(slow.delayMs)}.`;
+    return { tone: "warn", says, so: "A write that needs this link waits for it, and can time out." };
+  }
   const delay = delayText(nodes);
   if (delay) return { tone: "warn", says: delay, so: "Such a delay can be normal under load." };
   const busy =

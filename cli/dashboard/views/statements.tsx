@@ -1,13 +1,15 @@
 /** A line for statements of the prompt, and what they answered. */
 
 import { signal } from "@preact/signals";
-import { useState } from "preact/hooks";
-import { type Refusal, tell } from "../live/ask.js";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Refusal, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";
+import { confirm } from "../parts/confirm.js";
 import { LinesField } from "../parts/fields.js";
-import { Lines } from "../parts/text.js";
+import { Lines, visible } from "../parts/text.js";
 
 type Ran = { number: number; text: string; answer: string; good: boolean };
+type Answer = { text: string; code: number; question?: string };
 
 const REMEMBERED = 50;
 
@@ -15,19 +17,21 @@ const REMEMBERED = 50;
 const ran = signal<readonly Ran[]>([]);
 
 const text = signal("");
+/** What was typed before the arrows went into the history. */
+let draft = "";
 
 export function StatementLine() {
   const [busy, setBusy] = useState(false);
   const [back, setBack] = useState(0);
   const run = async (event: Event) => {
     event.preventDefault();
-    if (text.value.trim() === "") return;
-    setBusy(true);
-    remember(text.value, await answerTo(text.value));
-    setBusy(false);
-    text.value = "";
+    const typed = text.value;
+    if (typed.trim() === "") return;
+    [text.value, draft] = ["", ""];
     setBack(0);
-    hurry();
+    setBusy(true);
+    await execute(typed).catch((error: Refusal) => giveBack(typed, error));
+    setBusy(false);
     document.querySelector<HTMLElement>(".line textarea")?.focus();
   };
   const recall = (event: KeyboardEvent & { currentTarget: HTMLTextAreaElement }) => {
@@ -38,7 +42,7 @@ export function StatementLine() {
     if (step === 0 || (step > 0 ? text.value.slice(0, caret) : text.value.slice(caret)).includes("\n")) return;
     event.preventDefault();
     setBack(place);
-    text.value = place === 0 ? "" : (ran.value.at(-place)?.text ?? "");
+    text.value = place === 0 ? draft : (ran.value.at(-place)?.text ?? "");
   };
   return (
     <>
@@ -52,6 +56,7 @@ export function StatementLine() {
           value={text.value}
           change={(typed) => {
             text.value = typed;
+            if (back === 0) draft = typed;
           }}
           onKeyDown={recall}
         />
@@ -65,8 +70,13 @@ export function StatementLine() {
 }
 
 function Answers() {
+  const box = useRef<HTMLDivElement>(null);
+  // The newest answer comes first, and its last lines say how it has ended.
+  useLayoutEffect(() => {
+    box.current?.scrollTo(0, (box.current.firstElementChild?.clientHeight ?? 0) - box.current.clientHeight);
+  }, [ran.value]);
   return (
-    <div class="ran" aria-live="polite">
+    <div ref={box} class="ran" aria-live="polite">
       {ran.value.toReversed().map(({ number, text: typed, answer, good }) => (
         <div key={number} class="answer">
           <Lines class="faint">{`› ${typed}`}</Lines>
@@ -77,17 +87,28 @@ function Answers() {
   );
 }
 
-function remember(text: string, { answer, good }: Omit<Ran, "number" | "text">): void {
+function giveBack(typed: string, error: Refusal): void {
+  remember(typed, error.text, false);
+  text.value ||= typed;
+  draft = text.value;
+}
+
+function remember(text: string, answer: string, good: boolean): void {
   const number = (ran.value.at(-1)?.number ?? 0) + 1;
   ran.value = [...ran.value.slice(1 - REMEMBERED), { number, text, answer, good }];
 }
 
-async function answerTo(text: string): Promise<Omit<Ran, "number" | "text">> {
-  try {
-    const body = { text, interactive: true, byLine: true };
-    const { text: answer, code } = await tell<{ text: string; code: number }>("v1/statements", "statement", body);
-    return { answer: answer.trimEnd(), good: code === 0 };
-  } catch (error) {
-    return { answer: (error as Refusal).text, good: false };
-  }
+/** A deletion by prefix answers with a question, and runs when the same question comes back as `confirmed`. */
+async function execute(text: string, confirmed?: string): Promise<void> {
+  const body = { text, interactive: true, byLine: true, confirmed };
+  const { question, ...answer } = await tell<Answer>("v1/statements", "statement", body);
+  hurry();
+  if (question === undefined) return remember(text, answer.text.trimEnd(), answer.code === 0);
+  if (confirmed) throw new Refusal("declined", "Nothing was deleted, because the number has changed", "run it again");
+  confirm({
+    title: visible(question),
+    body: <p>This cannot be undone.</p>,
+    yes: "Delete",
+    act: () => execute(text, question),
+  });
 }

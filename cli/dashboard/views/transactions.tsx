@@ -2,8 +2,10 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { TraceSummary } from "../../../runtime/api/cluster/tracing.js";
+import { reasonText } from "../../../runtime/api/errors.js";
+import { heuristicsText } from "../../../runtime/engines/cluster/tracing/trace-heuristics.js";
 import { spanText } from "../../diagram/spans.js";
-import { reasonText, summaryText } from "../../diagram/terms.js";
+import { summaryText } from "../../diagram/terms.js";
 import { cluster } from "../live/cluster.js";
 import { type Filter, type TransactionList, useTransactions } from "../live/transactions.js";
 import { countText, many } from "../parts/amounts.js";
@@ -103,18 +105,20 @@ function Nothing({ isFiltered }: { isFiltered: boolean }) {
 const TONES = { committed: "good", aborted: "bad", undecided: "warn" } as const;
 const KEYS_SHOWN = 3;
 
-function Row({ txn, title, outcome, why, keys, files, startedAt, tookMs, messages, forcedWrites }: TraceSummary) {
+function Row(summary: TraceSummary) {
+  const { txn, title, outcome, why, forced, keys, files, startedAt, tookMs, messages, forcedWrites } = summary;
+  const [word, reason] = [summaryText(summary), forced ? heuristicsText(forced, outcome) : why && reasonText(why)];
   const names = [...keys.map(keyText), ...filesAmong(files).map((path) => `file ${path}`)];
   const more = names.length > KEYS_SHOWN ? ` and ${names.length - KEYS_SHOWN} more` : "";
   return (
     <a key={txn} class="row" href={hrefOf("transactions", txn)} data-txn={txn}>
       <span class="at faint">{timeText(startedAt)}</span>
-      <span class={`mark ${TONES[outcome]}`}>{summaryText({ outcome, forcedWrites })}</span>
+      <span class={`mark ${word === "mismatch" ? "bad" : TONES[outcome]}`}>{word}</span>
       <span class="about">
         <span class="clip keys">
           <Text>{title ?? names.slice(0, KEYS_SHOWN).join(", ") + more}</Text>
         </span>
-        <span class="clip reason faint">{why && <Text>{reasonText(why)}</Text>}</span>
+        <span class="clip reason faint">{reason && <Text>{reason}</Text>}</span>
       </span>
       <span class="clip id faint">
         <Text>{txn}</Text>

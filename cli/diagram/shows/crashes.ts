@@ -74,8 +74,7 @@ export function forcedIn({ marks }: Diagram): [node: string, outcome: Outcome][]
 
 /** The prepared nodes that still hold their locks. A heuristic decision has opened them. */
 export function inDoubtIn(diagram: Diagram): string[] {
-  const forced = new Map(forcedIn(diagram));
-  return stillPrepared(diagram.trace.steps).filter((node) => !forced.has(node));
+  return stillPrepared(diagram.trace.steps);
 }
 
 /** The node's last record of the transaction before the crash. A record that was not flushed at once may or may not have survived. */

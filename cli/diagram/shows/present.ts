@@ -7,11 +7,12 @@ import { isEnd } from "../../../actors/record.js";
 import { REGISTER } from "../../../actors/two-phase/variants/register.js";
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { Step } from "../../../runtime/api/cluster/tracing.js";
+import { reasonText } from "../../../runtime/api/errors.js";
 import { listed } from "../../../runtime/support/text.js";
 import { BLOCKS, type Caption } from "../captions.js";
 import type { Diagram } from "../diagram.js";
 import { LOSES_MEMORY, meaningOf } from "../meanings.js";
-import { messageLabel, reasonText } from "../terms.js";
+import { messageLabel } from "../terms.js";
 import {
   advancedAt,
   type Crash,

@@ -1,9 +1,9 @@
 /** `log`: the newest transactions in a node's write-ahead log, and which of them a restart would have to finish. */
 
 import { isLast, isPassing, type LogRecord, roleOf } from "../../../actors/record.js";
-import type { Why } from "../../../runtime/api/errors.js";
+import { reasonText, type Why } from "../../../runtime/api/errors.js";
 import { listed, plural } from "../../../runtime/support/text.js";
-import { reasonText, recordLabel } from "../../diagram/terms.js";
+import { recordLabel } from "../../diagram/terms.js";
 import { harmlessTable } from "../../terminal/table.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { wrapped } from "../../terminal/width.js";

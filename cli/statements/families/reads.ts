@@ -44,7 +44,7 @@ export type PendingPage = Omit<ScanPage, "entries"> & { entries: Pending<Entry>[
 
 export type ReadReply =
   /** `isFile`: there is no such key, and a file of this name. */
-  | { kind: "read"; read: Pending<ReadResult>; isFile?: boolean }
+  | { kind: "read"; read: Pending<ReadResult>; isFile?: boolean; expiresAt?: number }
   | { kind: "reads"; reads: Pending<ReadResult>[] }
   | ({ kind: "scan"; page: PendingPage; query?: ScanQuery } & Paged)
   | ({ kind: "keys"; keys: Key[]; more: boolean; prefix?: Key } & Paged);
@@ -124,7 +124,9 @@ export const READS = {
       const read: Pending<ReadResult> = await (session.open ?? (await session.cluster())).get(key, options);
       if (read.version !== undefined) session.remember(read.version);
       const isFile = read.value === undefined && !session.open && (await session.filesNamed([key])).length > 0;
-      return { kind: "read", read, ...(isFile && { isFile }) };
+      const expiresAt =
+        read.value !== undefined && session.isAtTerminal && !session.open && (await expiryOf(read, session));
+      return { kind: "read", read, ...(isFile && { isFile }), ...(expiresAt && { expiresAt }) };
     },
     read: async ({ keys, options }, session) => {
       return { kind: "reads", reads: await (session.open ?? (await session.cluster())).read(keys, options) };
@@ -157,7 +159,7 @@ export const READS = {
   },
   outputs: {
     read: {
-      text: (view, { read, isFile = false }) => readText(view, read, isFile),
+      text: (view, { read, isFile = false, expiresAt }) => readText(view, read, isFile, expiresAt),
       json: ({ read }) => [readFacts(read)],
       exit: ({ read }) => (read.value === undefined ? EXIT.refused : EXIT.done),
     },
@@ -177,6 +179,13 @@ export const READS = {
     },
   },
 } satisfies Family<ReadStatement, ReadReply>;
+
+/** The value is worth showing even if this second read fails, as it does on a server of an earlier release. */
+async function expiryOf({ key, version }: Pending<ReadResult>, session: Session): Promise<number | undefined> {
+  const cluster = await session.cluster();
+  const again = await cluster.snapshot({ keys: [key], expiries: true }, { read: "committed" }).catch(() => undefined);
+  return (again?.entries[0]?.version === version && again?.expiries?.[0]) || undefined;
+}
 
 async function pagedOf(listing: Listing, pages: readonly Omit<KeyPage, "keys">[], session: Session): Promise<Paged> {
   const earlier = [...(listing.earlier ?? []), ...pages.map(checkOf)];
@@ -223,14 +232,15 @@ function queryIn(input: Arguments): ScanQuery {
 
 type KeyAndValue = { key: Key; value: Value | undefined; pending?: true };
 
-function readText(view: View, read: Pending<ReadResult>, isFile: boolean): Shown {
+function readText(view: View, read: Pending<ReadResult>, isFile: boolean, expiresAt?: number): Shown {
   if (read.value === undefined) {
     const file = isFile ? `. A file with this name exists: ${view.prefix}read ${read.key}` : "";
     const says = view.terminal ? paint(view, "dim", `(not found${file})`) : `not found: ${jsonLine(read.key)}${file}`;
     return { remark: says };
   }
   if (!view.terminal) return { result: raw(read.value) };
-  return { result: readable(read.value) + pendingMark(view, read), ...remarks(view, [waitRemark(read)]) };
+  const expiry = expiresAt === undefined ? undefined : `expires at ${new Date(expiresAt).toISOString()}`;
+  return { result: readable(read.value) + pendingMark(view, read), ...remarks(view, [waitRemark(read), expiry]) };
 }
 
 function readsText(view: View, reads: readonly Pending<ReadResult>[]): Shown {

@@ -68,8 +68,10 @@ function tracesText(view: View, traces: readonly TraceSummary[], isFiltered = fa
     const names = [...keys.map((key) => JSON.stringify(key)), ...files.map((path) => `file ${JSON.stringify(path)}`)];
     const shown = names.length > KEYS_SHOWN ? [...names.slice(0, KEYS_SHOWN), `… ${names.length} in total`] : names;
     const took = tookMs === undefined ? "-" : `${tookMs.toFixed(1)} ms`;
-    const state = view.terminal ? summaryText({ outcome, forcedWrites }) : outcome;
-    return [txn, state, why?.code ?? "-", protocol, took, String(messages), String(forcedWrites), shown.join(" ")];
+    const word = summaryText({ ...trace, outcome, forcedWrites });
+    // A script reads the outcome as the API names it.
+    const [state, reason] = view.terminal ? [word, why?.code] : [outcome, trace.forced ? word : why?.code];
+    return [txn, state, reason ?? "-", protocol, took, String(messages), String(forcedWrites), shown.join(" ")];
   });
   const header = [
     "transaction",

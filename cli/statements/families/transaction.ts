@@ -4,7 +4,9 @@ import type { ProtocolName } from "../../../actors/transaction.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, causeOf, explain, nextAfter, sentences, type Why } from "../../../runtime/api/errors.js";
+import type { ForcedOutcome } from "../../../runtime/api/in-doubt.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
+import { contradicted, heuristicsText } from "../../../runtime/engines/cluster/tracing/trace-heuristics.js";
 import { withIdAdvice } from "../../../runtime/engines/idempotency.js";
 import { listed } from "../../../runtime/support/text.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
@@ -44,7 +46,7 @@ export type TransactionReply =
   | { kind: "result"; result: Ending; account?: Account; files?: string[]; changedBy?: string; repeated?: Repeated }
   | { kind: "race"; answers: Reply[]; hasAddition?: boolean }
   /** `prepared` names the nodes at which the transaction is in doubt. It is looked up only for a terminal. */
-  | { kind: "outcome"; answer: OutcomeAnswer; prepared?: string[] };
+  | { kind: "outcome"; answer: OutcomeAnswer; prepared?: string[]; forced?: readonly ForcedOutcome[] };
 
 const TXN_OPTIONS = { "--id": "ID", "--protocol": "2pc|3pc", "--deadline": "MS" };
 const PROTOCOLS = ["2pc", "3pc"] as const;
@@ -149,7 +151,12 @@ export const TRANSACTION = {
     rollback: async (_, session) => session.rollback(),
     tx: async ({ steps, options }, session) => {
       session.requireNone();
-      return session.transact(steps, options);
+      const reply = await session.transact(steps, options);
+      const { result } = reply;
+      if (result.outcome !== "aborted" || !result.txn || !(reply.repeated || result.why.code === "repeated"))
+        return reply;
+      const forced = await forcedFor(await session.cluster(), result.txn);
+      return forced.length > 0 ? { kind: "outcome", answer: { ...result, txn: result.txn }, forced } : reply;
     },
     race: async ({ steps }, session) => {
       session.requireNone();
@@ -163,6 +170,8 @@ export const TRANSACTION = {
       session.remember(txn);
       const cluster = await session.cluster();
       const answer = await cluster.outcome(txn);
+      const forced = await forcedFor(cluster, answer.txn);
+      if (forced.length > 0) return { kind: "outcome", answer, forced };
       if (answer.outcome !== "undecided" || !session.isAtTerminal) return { kind: "outcome", answer };
       return { kind: "outcome", answer, prepared: await preparedAt(cluster, txn).catch(() => []) };
     },
@@ -176,9 +185,11 @@ export const TRANSACTION = {
       exit: ({ result }) => OUTCOMES[result.outcome].exit,
     },
     outcome: {
-      text: (view, { answer, prepared }) =>
-        isOpen(answer) ? openText(view, answer, prepared) : endingText(view, withIdAdvice(answer)),
-      json: ({ answer }) => [answer],
+      text: (view, { answer, prepared, forced }) => {
+        if (forced) return forcedText(view, answer, forced);
+        return isOpen(answer) ? openText(view, answer, prepared) : endingText(view, withIdAdvice(answer));
+      },
+      json: ({ answer, forced }) => [{ ...answer, ...(forced && { forced }) }],
       exit: ({ answer }) => OUTCOMES[answer.outcome].exit,
     },
   },
@@ -273,6 +284,24 @@ function isOpen({ outcome }: Ending | OutcomeAnswer): boolean {
 async function preparedAt(cluster: ReturningCluster, txn: string): Promise<string[]> {
   const { phases = {} } = (await cluster.status()).inDoubt.find((doubt) => doubt.txn === txn) ?? {};
   return Object.keys(phases).filter((node) => phases[node] === "prepared" || phases[node] === "precommitted");
+}
+
+/** The status has a heuristic decision until it is confirmed or forgotten, and the trace has it afterwards. Only a cluster has either. */
+async function forcedFor(cluster: ReturningCluster, txn: string): Promise<readonly ForcedOutcome[]> {
+  const [status, traces] = await Promise.allSettled([
+    Promise.try(() => cluster.status()),
+    Promise.try(() => cluster.tracing.traces({ id: txn })),
+  ]);
+  const open = status.status === "fulfilled" ? status.value.forced?.filter((one) => one.txn === txn) : undefined;
+  if (open?.length) return open;
+  return (traces.status === "fulfilled" && traces.value.find((one) => one.txn === txn)?.forced) || [];
+}
+
+/** The usual text would say that nothing was written, and advise a retry. */
+function forcedText(view: View, answer: OutcomeAnswer, forced: readonly ForcedOutcome[]): Shown {
+  const word = contradicted(forced, answer.outcome) ? "heuristic-mismatch" : "heuristic";
+  const result = [paint(view, "yellow", answer.outcome), harmless(answer.txn), word].join(view.terminal ? "  " : " ");
+  return { result, remark: harmless(`  ${heuristicsText(forced, answer.outcome)}`) };
 }
 
 /** The usual advice for an open outcome is to ask for it, which this user has just done. */

@@ -3,6 +3,7 @@
 import type { Outcome, ProtocolName, Way } from "../../../actors/transaction.js";
 import type { ErrorCode } from "../error-codes.js";
 import type { Why } from "../errors.js";
+import type { ForcedOutcome } from "../in-doubt.js";
 import type { Key } from "../operations.js";
 import type { JournalLine } from "./journal.js";
 import type { RecordingEntry } from "./recording.js";
@@ -50,7 +51,7 @@ export type Trace = {
   steps: readonly Step[];
   /** Starts, crashes and stops of nodes since the transaction began. */
   lives: readonly Life[];
-  /** How many steps were dropped from the middle of a long trace, such as that of an in-doubt transaction. */
+  /** How many steps were dropped from the middle of a long trace, such as that of an in-doubt transaction. They have no log records. */
   omitted?: number;
 };
 
@@ -75,6 +76,8 @@ export type TraceSummary = {
   outcome: Outcome | "undecided";
   /** Why it was aborted. */
   why?: Why;
+  /** The heuristic decisions that an operator has made for it. The data of those nodes follows them, and not `outcome`. */
+  forced?: readonly ForcedOutcome[];
   /** The keys of the transaction. */
   keys: readonly Key[];
   /** The files of the transaction. */

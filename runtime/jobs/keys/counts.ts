@@ -113,11 +113,11 @@ export async function jobCounts(keys: KeyAccess, queue: string): Promise<JobCoun
 
 type Later = Pick<JobCounts, "delayed" | "retrying">;
 
-/** The reads are not one snapshot, so the sum is made to agree with its parts. */
+/** The reads are not one snapshot, so the parts are made to agree with their sum. A job that was running has been counted already. */
 export function splitWaiting(waiting: number, later?: Later): Pick<JobCounts, "waiting" | WaitingKind> {
-  const { delayed = 0, retrying = 0 } = later ?? {};
-  const ready = Math.max(0, waiting - delayed - retrying);
-  return { waiting: ready + delayed + retrying, ready, delayed, retrying };
+  const delayed = Math.min(later?.delayed ?? 0, waiting);
+  const retrying = Math.min(later?.retrying ?? 0, waiting - delayed);
+  return { waiting, ready: waiting - delayed - retrying, delayed, retrying };
 }
 
 /** Reads the rows of the delayed jobs and of the jobs with a group, because only a row tells a delay from a retry. */

@@ -40,7 +40,10 @@ export async function sagasOf(source: Source, jobs: readonly JobRecord[], withSt
 }
 
 async function sagaOf(source: Source, job: JobRecord, head: Head, withSteps: boolean): Promise<SagaInfo> {
-  const rows = withSteps || head.state === "compensating" ? await readSteps(source.keys, head.run) : [];
+  const rows =
+    withSteps || head.state === "compensating" || head.state === "compensated"
+      ? await readSteps(source.keys, head.run)
+      : [];
   const pivot = rows.filter((row) => row.pivot).at(-1)?.order ?? 0;
   // A step that has failed without the option `retry` has written nothing. Unless its failure is final, its row only keeps its position.
   const shown = rows.filter((row) => row.kind !== "step" || row.state !== "failed" || row.failures || row.thrown);
@@ -53,10 +56,12 @@ async function sagaOf(source: Source, job: JobRecord, head: Head, withSteps: boo
   const waitingFor = head.waitingFor?.map((wait) =>
     wait.name === failure?.step ? { ...wait, retrying: true as const } : wait,
   );
+  const notUndone = steps.flatMap(({ name, undo }) => (undo?.state === "cancelled" ? name : []));
   return compact({
     steps: withSteps && steps.length > 0 ? steps : undefined,
     waitingFor: isSuspended ? waitingFor : undefined,
     compensation: compensations[head.state],
+    notUndone: notUndone.length > 0 ? notUndone : undefined,
   });
 }
 
@@ -69,7 +74,8 @@ function withStop(row: StepRow, { state }: JobRecord): StepRow {
 async function stepOf(store: JobStore, head: Head, row: StepRow, lastPivot: number): Promise<StepInfo> {
   const { name, kind, order, startedAt, until, error, value, failures, retryAt, pivot } = row;
   const key = kind === "call" ? idempotencyKey(head.run, row) : undefined;
-  const { result } = resultIn(value === true ? undefined : value);
+  // A child that was retried by hand has stored its value, but its parent keeps the failure that it has seen.
+  const { result } = resultIn(value === true || row.thrown ? undefined : value);
   const undo = await undoOf(store, head, row, lastPivot);
   const child = row.child && { queue: row.child.queue, id: childId({ run: head.run, order }) };
   // A child is shown as ended even before its parent has resumed.

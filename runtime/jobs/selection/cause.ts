@@ -4,7 +4,7 @@ import { truncate } from "../../support/thrown-values.js";
 import { ERROR_START, type JobSummary } from "./summary.js";
 
 /** It is far below `ERROR_START`, so that ids of different lengths do not move the end of a long cause. */
-const CAUSE_CHARACTERS = 120;
+const CAUSE_CHARACTERS = 240;
 const WORD = /[\w%+]+(?:[-.:@][\w%+]+)*/g;
 /** Status 429 and status 503 call for different actions, so a number after these words is part of the cause. */
 const BEFORE_CODE = /(?:^|status|code|errno|error|http|returned|answered|(?:responded|failed)(?: with)?)\W{0,3}$/i;

@@ -8,6 +8,9 @@ import { causeOf } from "./cause.js";
 import type { JobMatcher } from "./summary.js";
 
 export const FILTER_FIELDS = ["state", "group", "error", "cause"] as const;
+/** Paths and line numbers would match texts such as "400" or "worker" in every error. */
+const STACK_FRAMES = /\n\s+at .*/g;
+
 export type GivenFilter = Partial<Record<(typeof FILTER_FIELDS)[number], unknown>>;
 
 /** `matcher` is undefined if the filter has nothing but a state. */
@@ -27,7 +30,7 @@ function matcherOf(given: GivenFilter): JobMatcher | undefined {
     scan: { group, onlyWithError: error !== undefined, error: error ? "whole" : cause ? "start" : undefined },
     matches: (job) =>
       (group === undefined || job.group === group) &&
-      (error === undefined || job.error?.includes(error) === true) &&
+      (error === undefined || job.error?.replace(STACK_FRAMES, "").includes(error) === true) &&
       (cause === undefined || causeOf(job) === cause),
   };
 }

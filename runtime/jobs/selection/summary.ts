@@ -27,7 +27,7 @@ export type JobScan = {
   withFailureTimes?: boolean;
 };
 
-export const ERROR_START = 300;
+export const ERROR_START = 600;
 
 /** `now` is the time of the read, by the clock that the times of the jobs follow. */
 export type SummaryPage = { jobs: JobSummary[]; now: number };

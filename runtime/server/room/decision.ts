@@ -67,12 +67,12 @@ export class Decision {
       await Promise.all(this.#nodes.map((node) => cluster.validate(node, (proposal) => this.#consider(proposal))));
       const deadlineMs = question.lastsMs + SLACK_MS;
       const result = await cluster.transact(operations, { id: question.txn, checks, deadlineMs, retry: false });
-      if (result.outcome === "unknown") await this.#awaitOutcome();
+      if (result.outcome === "unknown") await this.#awaitOutcome(result.why);
       else this.#finish(result.outcome, result.outcome === "aborted" ? result.why : undefined);
     } catch (thrown) {
       const error = asAyesError(thrown);
       if (error.definite) this.#finish("aborted", error.why);
-      else await this.#awaitOutcome();
+      else await this.#awaitOutcome(error.why);
     }
   }
 
@@ -128,12 +128,12 @@ export class Decision {
     else if (this.#learned.outcome) this.#finish(this.#learned.outcome);
   }
 
-  async #awaitOutcome(): Promise<void> {
+  async #awaitOutcome(cause: Why): Promise<void> {
     while (!this.#end && !this.#isClosed) {
       const answer = await this.#options.cluster.outcome(this.round.question.txn).catch(() => undefined);
       if (answer?.outcome === "committed") this.#finish("committed");
       else if (answer?.outcome === "aborted") this.#finish("aborted", answer.why);
-      else if (answer?.outcome === "not-found") this.#finish("aborted");
+      else if (answer?.outcome === "not-found") this.#finish("aborted", cause);
       else await sleep(ASK_AGAIN_MS);
     }
   }

@@ -8,8 +8,8 @@ import type { Choice, Part } from "./scene.js";
 const NAME_CHARACTERS = 40;
 const TEXT_CHARACTERS = 1000;
 const SECONDS_MOST = 300;
-/** Control characters, marks of direction and others that nobody sees. */
-const UNSEEN = /\p{C}/u;
+/** Control characters, marks of direction and others that nobody sees. Persian needs the zero-width non-joiner between its letters. */
+const UNSEEN = /(?!(?<=\p{Script=Arabic})\u200c\p{Script=Arabic})\p{C}/u;
 const CONTROL = /\p{Cc}/u;
 
 /** A name also becomes that of a file. Blanks at its ends, which phones add, are left out. */

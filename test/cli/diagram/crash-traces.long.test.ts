@@ -5,9 +5,10 @@ import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
 import { outlined } from "../../../cli/diagram/folding.js";
 import { inTextbookTerms } from "../../../cli/diagram/terms.js";
 import { textOf } from "../../../cli/diagram/text.js";
+import { statementDesk } from "../../../cli/statements/desk.js";
 import { PATIENCE_MS, poll } from "../../../cli/terminal/polling.js";
 import type { CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
-import { isHeld, open, settled } from "../../fixture.js";
+import { givenUpWhen, isHeld, open, settled } from "../../fixture.js";
 import { pauseFor, withGrowingDeadline } from "../../limits.js";
 import { t } from "../../tap.js";
 import { headingOf, openCluster, SCENARIOS, type Scenario } from "./crash-stories.js";
@@ -70,6 +71,24 @@ function misdrawn(received: readonly Received[], { arrows }: Diagram): Received[
   });
 }
 
+/** The decisions and acknowledgements that have arrived between the coordinator and each replica. */
+function deliveredIn({ arrows }: Diagram): string[] {
+  const taken = arrows.filter(({ body, source, target, takenAt }) => {
+    return (
+      takenAt !== undefined && ((body.kind === "decide" && source === "c1") || (body.kind === "ack" && target === "c1"))
+    );
+  });
+  return [...new Set(taken.map(({ body, source, target }) => `${source} ${body.kind} ${target}`))].sort();
+}
+
+/** Puts a copy that never arrives in front of each message, as a crash does only now and then. */
+function withStragglers(diagram: Diagram): Diagram {
+  const copies = diagram.arrows.map(({ takenAt: _taken, arrives: _arrives, ...arrow }) => {
+    return { ...arrow, row: arrow.row - 0.5, leaves: arrow.leaves - 0.5, isLost: false };
+  });
+  return { ...diagram, arrows: [...copies, ...diagram.arrows] };
+}
+
 async function drawn(id: string): Promise<Diagram> {
   return diagramOf(await cluster.tracing.trace(id));
 }
@@ -103,6 +122,8 @@ for (const scenario of SCENARIOS) {
     );
     const dashboard = inTextbookTerms(outlined(whole));
     t.same(misdrawn(received, dashboard), [], "the dashboard draws what was received as received");
+    for (const diagram of [whole, withStragglers(whole)])
+      t.same(deliveredIn(outlined(diagram)), deliveredIn(whole), "the folded diagram keeps a copy that arrived");
     const [voting, crash] = [whole.costs.spans[0], whole.breaks[0]];
     if (received.some(({ kind }) => kind === "vote") && node === "c1")
       t.ok(
@@ -127,8 +148,8 @@ for (const scenario of SCENARIOS) {
 
     await cluster.outcome(id);
     // A request of which no log knows would run now for the first time.
-    if (whole.end.outcome !== "undecided")
-      t.match(await cluster.put("stock", 9, { id, protocol, retry: false }), { outcome: whole.end.outcome });
+    if (whole.end.outcome === "undecided") return;
+    t.match(await cluster.put("stock", 9, { id, protocol, retry: false }), { outcome: whole.end.outcome });
     const later = await poll(
       () => drawn(id),
       ({ arrows }) => arrows.length > whole.arrows.length,
@@ -148,11 +169,10 @@ await t.test("a question does not change the phases of a write whose client coun
   );
   t.equal(before.costs.way, "counted");
   await cluster.outcome(txn);
-  const after = await poll(
-    () => drawn(txn),
-    ({ arrows }) => arrows.length > before.arrows.length,
-  );
-  t.same(after.costs.spans, before.costs.spans);
+  await cluster.put("other", 1, { protocol: "3pc" });
+  await settled(cluster);
+  const after = await drawn(txn);
+  t.same([after.costs.spans, after.rows], [before.costs.spans, before.rows]);
 });
 
 await t.test("a node that is killed while stepping holds its commit has received the message", async (t) => {
@@ -168,4 +188,65 @@ await t.test("a node that is killed while stepping holds its commit has received
   await write;
   await cluster.restart("n1");
   t.same(misdrawn([{ kind: "prepare", target: "n1" }], await drawn("held")), []);
+});
+
+await t.test(
+  "a heuristic decision and its mismatch outlast a long outage, and no advice suggests a retry",
+  async (t) => {
+    await using cluster = await open({ temporary: true, chaos: true, trace: true, settings: { inquireAfterMs: 20 } });
+    const drawn = async () => diagramOf(await cluster.tracing.trace("h2"));
+    const omitted = async () => (await cluster.tracing.trace("h2")).omitted ?? 0;
+    const run = async (text: string) => ((await statementDesk(cluster).answer({ text })) as { text: string }).text;
+    await cluster.crash("c1", { at: "before-decision", restart: false });
+    await givenUpWhen(
+      () => isHeld(cluster, "c1"),
+      (options) => cluster.put("stock", 60, { ...options, id: "h2", protocol: "2pc" }),
+    );
+    const before = await poll(omitted, (count) => count > 0);
+    await cluster.doubt.resolve("h2", "commit", { reason: "c1 is lost" });
+    await poll(omitted, (count) => count > before + 400);
+    const forced = await drawn();
+    t.match(forced.end, {
+      blocked: false,
+      sentence: /^Heuristic decision: an operator forced n1, n2 and n3 to commit.*not known yet/,
+    });
+    t.same(
+      forced.locks.map(({ ends }) => forced.marks.find(({ row }) => row === ends)?.record.kind),
+      Array(3).fill("forced"),
+    );
+    t.match(await run("outcome h2"), /Heuristic decision/);
+
+    await cluster.restart("c1");
+    const whole = await poll(
+      drawn,
+      ({ marks }) => marks.filter(({ record }) => record.kind === "mismatched").length === 3,
+    );
+    for (const node of REPLICAS) {
+      const logged = ((await cluster.log(node)) as LogRecord[]).filter(
+        (record) => "txn" in record && record.txn === "h2",
+      );
+      const marks = outlined(whole).marks.filter(({ lane }) => lane === node);
+      t.same(
+        marks.map(({ record }) => record.kind),
+        logged.map(({ kind }) => kind),
+        `the records of ${node}`,
+      );
+    }
+    t.match(await run("trace"), /h2 +mismatch/);
+    for (const statement of ["trace h2", "outcome h2", "tx --id h2 put stock 60", "doubt forget h2; outcome h2"]) {
+      const text = await run(statement);
+      t.match(text, /Heuristic mismatch: .* but the transaction aborted/, statement);
+      t.notMatch(text, /retry|nothing was written/i);
+    }
+  },
+);
+
+await t.test("the list finds a vote by the words that it shows", async (t) => {
+  await cluster.validate("n2", { rule: "no-next" });
+  await cluster.put("stock", 1, { id: "refused", protocol: "2pc", retry: false });
+  await poll(
+    () => cluster.tracing.traces({ id: "refused" }),
+    ([found]) => found?.why !== undefined,
+  );
+  t.match(await cluster.tracing.traces({ id: "refused", reason: "n2 voted no" }), [{ txn: "refused" }]);
 });

@@ -9,7 +9,7 @@ const OWNERS: Readonly<Record<string, RegExp>> = {
   "living.css": /^views\/living\//,
   "jobs.css": /^views\/(jobs|overview)\//,
   "hand.css": /^views\/voting\//,
-  "overview.css": /^(shell\/|views\/(overview\/|keys|files|past))/,
+  "overview.css": /^(shell\/|views\/(overview\/|past))/,
   "begin.css": /^views\/(begin|cluster|tours|lab|past|overview\/)/,
   "player.css": /^(player\/|views\/(living\/|playground|lab))/,
   "picture.css": /^(parts\/windowed|views\/(picture|drawn|detail|learned|transactions))/,

@@ -10,7 +10,9 @@ import { parse } from "../../../cli/statements/parsing/parse.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
+import type { Step } from "../../../runtime/api/cluster/tracing.js";
 import type { ReturningCluster } from "../../../runtime/client.js";
+import { isQuestion } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
 import { connect, NO_RESENDS, open, serve, settled } from "../../fixture.js";
 import { withGrowingDeadline } from "../../limits.js";
 import { contains, t } from "../../tap.js";
@@ -76,10 +78,14 @@ t.test("after a no, the coordinator logs the abort", async (t) => {
 });
 
 t.test("a client that only asks for the outcome has not given up", async (t) => {
-  const { txn } = await link.put("asked", 1);
-  await finished(txn, 2);
-  await link.outcome(txn);
-  const read = async () => captionsOf(await finished(txn, 2)).join("\n");
+  // The trace of a finished transaction leaves such a question out, but the journal has it.
+  const lines: Step[] = [];
+  await using asked = await open({ temporary: true, trace: true, replicas: 2, journal: (line) => lines.push(line) });
+  const { txn } = await asked.put("asked", 1);
+  const { trace } = await finished(txn, 2, asked);
+  await asked.outcome(txn);
+  const read = async () =>
+    captionsOf(diagramOf({ ...trace, steps: [...trace.steps, ...lines.filter(isQuestion)] })).join("\n");
   const captions = await poll(read, (text) => text.includes("“committed”"));
   t.notMatch(captions, /gives up|The client has no reply/);
 });

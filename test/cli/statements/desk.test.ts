@@ -56,6 +56,23 @@ t.test("pasted lines run one by one, as at the prompt", async (t) => {
   t.same(await stored(), expected, "without byLine, the first failure ends the text");
 });
 
+t.test("get shows an expiry", async (t) => {
+  await cluster.put("lease", 1, { expiresAt: Date.UTC(2099, 0, 1) });
+  t.match(await run("get lease"), { body: { text: "1\nexpires at 2099-01-01T00:00:00.000Z\n" } });
+});
+
+t.test("a deletion by prefix runs only when its current question is confirmed", async (t) => {
+  const del = (text: string, confirmed?: string) =>
+    run(text, undefined, { interactive: true, byLine: true, confirmed });
+  const question = 'Delete 1 key with the prefix "bulk/"?';
+  await cluster.put("bulk/a", 1);
+  t.match(await del("del bulk/ --prefix"), { body: { question } });
+  t.match(await del("get bulk/a\ndel bulk/ --prefix", question), { body: { text: /Add --yes/, question: undefined } });
+  await cluster.put("bulk/b", 1);
+  t.match(await del("del bulk/ --prefix", question), { body: { question: /2 keys/ } });
+  t.match(await del("del bulk/ --prefix", question.replace("1 key", "2 keys")), { body: { text: /deleted 2 keys/ } });
+});
+
 t.test("no file of this computer is read or written", async (t) => {
   const folder = t.testdir({});
   const secret = join(folder, "secret.txt");

@@ -94,6 +94,40 @@ const CASES: Record<string, (t: Test, queue: ReturningQueue, app: ReturningStore
     t.strictSame(await idsOf(queue), ["plain", "saga"]);
   },
 
+  async "an action changes the counted jobs, and none that has come to match since"(t, queue, app) {
+    const fail = () => queue.drain(() => Promise.reject(new Error("down")), { backoffMs: LONG_MS });
+    await queue.send(null, { id: "retrying" });
+    await fail();
+    await queue.send(null, { id: "ready" });
+    await queue.send(null, { id: "later", delayMs: LONG_MS });
+    const removal = new BulkRun(jobsIn(app), queue.name, "remove", { state: "ready" });
+    const cancellation = new BulkRun(jobsIn(app), queue.name, "cancel", { state: "retrying" });
+    t.strictSame([await removal.count(), await cancellation.count()], [1, 1]);
+    await queue.runAll();
+    await removal.run();
+    t.strictSame(await idsOf(queue), ["later", "retrying"]);
+    await fail();
+    await cancellation.run();
+    t.strictSame(await idsOf(queue, { state: "cancelled" }), ["retrying"]);
+  },
+
+  async "an error filter ignores stack frames"(t, queue) {
+    await deadLetter(queue, { a: "status 400\n    at send (mail.js:7:1)", b: "down\n    at run (worker.js:400:9)" });
+    t.strictSame(await idsOf(queue, { error: "400" }), ["a"]);
+  },
+
+  async "a saga names the steps whose compensations were skipped"(t, queue, app) {
+    const refunds = app.queue(`${queue.name}-refunds`);
+    await queue.send(null, { id: "saga" });
+    await queue.drain(async (job) => {
+      await job.step("charge", () => 1, { undo: { queue: refunds.name } });
+      job.fail("declined");
+    });
+    await refunds.drain((job) => job.fail("down"));
+    t.equal(await refunds.removeAll(), 1);
+    t.match(await listing(app, queue.name, {}), [{ compensation: "done", notUndone: ["charge"] }]);
+  },
+
   async "sagas are compensated, and their compensations are spared"(t, queue) {
     for (const id of ["cancelled", "removed", "failed"]) await queue.send(null, { id, group: id });
     const undone: string[] = [];
@@ -184,4 +218,6 @@ t.test("a cause keeps status codes, and drops what differs between jobs", async 
     "": "(no message)",
   };
   t.strictSame(Object.keys(causes).map(causeIn), Object.values(causes));
+  const prefix = `Error: the handler returned, but its job.transaction() did not commit: database "shop" refused: new row for relation "orders" violates check constraint`;
+  t.not(causeIn(`${prefix} "total"`), causeIn(`${prefix} "quantity"`));
 });

@@ -21,6 +21,7 @@ const Bulk = z.object({
     .min(0)
     .optional()
     .describe("From an earlier response. Jobs that were sent or have failed since then are left out."),
+  counted: z.array(z.string()).optional().describe("From a dry run, up to 40,000 at a time. No other job is changed."),
   deadlineMs: z
     .int()
     .min(1)
@@ -32,6 +33,7 @@ const BulkResult = z.object({
   count: z.int(),
   isComplete: z.boolean().describe("False if `deadlineMs` has stopped the action. Repeat the request with `asOf`."),
   asOf: Time.optional(),
+  counted: z.array(z.string()).optional().describe("After a dry run: a fingerprint of each job that was counted."),
   failures: FollowedFailures,
 });
 const IsPartial = z.boolean().describe("Whether the queue has more jobs than were examined.");

@@ -56,6 +56,7 @@ const Saga = z.object({
   compensation: z
     .enum(["running", "blocked", "done"])
     .describe("Set once compensation has begun. It is blocked while a compensation is dead-lettered."),
+  notUndone: z.array(z.string()).describe("The steps whose compensations were cancelled or removed."),
   undoing: Undoing,
   parent: z.object({ queue: Queue, id: JobId, step: z.string() }).describe("The job that has sent this child."),
 });

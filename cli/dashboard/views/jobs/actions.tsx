@@ -28,7 +28,8 @@ export const RETRY: Action = {
   yes: "Retry",
   question: (subject) => `Retry ${subject}?`,
   explanation: "A retried job starts again from its first attempt. Fix the cause of the failure first.",
-  applies: ({ state, compensation }) => state === "failed" && compensation === undefined,
+  applies: ({ state, compensation, isParentUndone }) =>
+    state === "failed" && compensation === undefined && !isParentUndone,
   run: ({ queue, id }, reopen) => tell("v1/retries", "jobs", { queue, id, ...(reopen.length > 0 && { reopen }) }),
 };
 
@@ -36,8 +37,10 @@ export const RUN_NOW: Action = {
   label: "Run now",
   yes: "Run now",
   question: (subject) => `Run ${subject} now?`,
-  explanation: "The rest of the delay or backoff is skipped. A job in a group still waits for the earlier jobs.",
-  applies: ({ state, dueAt = 0, waitingFor }, now) => state === "waiting" && dueAt > now && waitingFor === undefined,
+  explanation:
+    "The rest of the delay or backoff is skipped. A job in a group still waits for the earlier jobs, and a saga skips no sleep or wait.",
+  applies: ({ state, dueAt = 0, waitingFor }, now) =>
+    state === "waiting" && dueAt > now && (waitingFor?.some(({ retrying }) => retrying) ?? true),
   run: ({ queue, id }) => tell("v1/runs", "jobs", { queue, id }),
 };
 
@@ -131,14 +134,20 @@ async function askTo(
   changed: () => void,
   done?: (id: string) => void,
 ): Promise<void> {
-  const preview = Promise.all(action === RETRY ? jobs.map(failuresOf) : []);
-  const failures = (await preview.catch(() => [])).flat();
+  const preview = async (): Promise<FollowedFailure[]> =>
+    (await Promise.all(action === RETRY ? jobs.map(failuresOf) : [])).flat();
+  const failures = await preview().catch(() => undefined);
   const chosen = new Set<FollowedFailure>();
   // After a partial failure the dialog stays open, and a second confirmation repeats only the failed requests.
   const left = new Set(jobs);
+  // No job is retried unless the operator has seen what that repeats.
+  const requireSeen = async (): Promise<void> => {
+    if (failures || (await preview()).length === 0) return;
+    await askTo(action, jobs, changed, done);
+    throw new Refusal("declined", "Nothing was retried yet", "read about the steps above, and confirm again");
+  };
   const act = async (): Promise<void> => {
-    // No job is retried unless the operator has seen what that repeats.
-    await preview;
+    await requireSeen();
     const refusals: Refusal[] = [];
     for (const job of left) {
       try {
@@ -164,7 +173,7 @@ async function askTo(
   const body = (
     <>
       <p>{action.explanation}</p>
-      <FollowedFailures failures={failures} chosen={chosen} />
+      <FollowedFailures failures={failures ?? []} chosen={chosen} />
     </>
   );
   confirm({ title: action.question(subject), body, yes: action.yes, no, act });
@@ -182,29 +191,22 @@ export function askToUnschedule({ queue, name }: ScheduleStatus, changed: () => 
 
 /** `suggested` is the name of an event that the job is waiting for. */
 export function askToNotify({ queue, id }: ShownJob, suggested: string, changed: () => void): void {
-  const typed = { name: suggested, value: "" };
-  const field = (key: keyof typeof typed) => ({
-    defaultValue: typed[key],
-    onInput: ({ currentTarget }: { currentTarget: { value: string } }) => {
-      typed[key] = currentTarget.value;
-    },
-  });
   confirm({
     title: `Send an event to job ${visible(id)}?`,
     body: (
       <div class="job-event">
         <p>job.waitFor() with this name resolves with the value. An event that comes early is kept.</p>
         <label>
-          Name <input required {...field("name")} />
+          Name <input required name="name" defaultValue={suggested} />
         </label>
         <label>
-          Value, as JSON <textarea class="mono" rows={3} placeholder="null" {...field("value")} />
+          Value, as JSON <textarea class="mono" rows={3} placeholder="null" name="value" />
         </label>
       </div>
     ),
     yes: "Send",
-    act: async () => {
-      await tell("v1/events", "jobs", { queue, id, name: typed.name, value: parsed(typed.value) });
+    act: async (form) => {
+      await tell("v1/events", "jobs", { queue, id, name: form.get("name"), value: parsed(String(form.get("value"))) });
       changed();
     },
   });

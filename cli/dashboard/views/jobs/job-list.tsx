@@ -8,7 +8,7 @@ import { Cell } from "../../parts/cell.js";
 import { hrefOf } from "../../parts/route.js";
 import { Scroller } from "../../parts/scroller.js";
 import { Alert, Text } from "../../parts/text.js";
-import { JobButtons, mayChangeJobs, SelectionButtons } from "./actions.js";
+import { JobButtons, mayChangeJobs, RUN_NOW, SelectionButtons } from "./actions.js";
 import { DeletionText } from "./deletion.js";
 import { firstLine, jobStatusOf, StatusMark, stateWord, Time } from "./labels.js";
 import type { Matching } from "./matching.js";
@@ -53,7 +53,13 @@ export function JobList({ place, total }: ListProps) {
             changed={noteChange}
             done={(id) => selection.set([id], false)}
           />
-          {filter !== "all" && <BulkButtons queue={queue} filter={{ state: filter, ...matching }} />}
+          {filter !== "all" && (
+            <BulkButtons
+              queue={queue}
+              filter={{ state: filter, ...matching }}
+              mayRun={jobs.some((job) => RUN_NOW.applies(job, now))}
+            />
+          )}
         </div>
       )}
       {jobs.length === 0 ? (

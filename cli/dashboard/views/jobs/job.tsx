@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { isUploadQueue } from "../../../../runtime/api/upload-queues.js";
 import { hasExpiredLease } from "../../../../runtime/jobs/job-status.js";
+import { listed } from "../../../../runtime/support/text.js";
 import { usePolled } from "../../live/polled.js";
 import { may } from "../../live/session.js";
 import { valueText } from "../../parts/key.js";
@@ -62,7 +63,12 @@ async function readHistory(queue: string, id: string): Promise<History | null> {
   // Compensations run newest first, so the one that is under way belongs to the earliest of these steps.
   const sent = (job.steps ?? []).flatMap(({ undo }) => (undo && !["held", "dropped"].includes(undo.state) ? undo : []));
   const listings = await Promise.all(sent.slice(0, MAX_COMPENSATIONS).map((undo) => readJob(undo.queue, undo.id)));
-  return { job, now, compensations: listings.flatMap((listing) => listing.jobs) };
+  const [parent] = job.parent && job.state === "failed" ? (await readJob(job.parent.queue, job.parent.id)).jobs : [];
+  return {
+    job: { ...job, isParentUndone: parent?.compensation !== undefined },
+    now,
+    compensations: listings.flatMap((listing) => listing.jobs),
+  };
 }
 
 function Buttons({ history: { job, now }, changed }: { history: History; changed(): void }) {
@@ -125,12 +131,15 @@ function Notices({ history: { job, now } }: { history: History }) {
   );
 }
 
-function CompensationNotice({ job: { state, compensation, steps = [] } }: { job: ShownJob }) {
+function CompensationNotice({ job: { state, compensation, notUndone, steps = [] } }: { job: ShownJob }) {
   const blocking = steps.find(({ undo }) => undo?.state === "failed");
   return (
-    <Notice tone={compensation === "blocked" ? "bad" : "hair"}>
+    <Notice tone={compensation === "blocked" || notUndone ? "bad" : "hair"}>
       This saga cannot be retried, because its compensation has begun.{" "}
-      {compensation === "done" && "All compensations have finished. To start over, send a new job."}
+      {notUndone && (
+        <Text>{`A compensation was skipped, so Ayes has not undone ${listed(notUndone.map((name) => `"${name}"`))}. `}</Text>
+      )}
+      {compensation === "done" && !notUndone && "All compensations have finished. To start over, send a new job."}
       {compensation === "done" && state === "failed" && " This one stays dead-lettered until you cancel or remove it."}
       {compensation === "running" && "The compensations run one at a time, newest first."}
       {blocking?.undo && (

@@ -12,6 +12,11 @@ export function matchingIn(fields: URLSearchParams | FormData): Matching {
   );
 }
 
+/** Includes the text that has not been applied yet, which an operator expects to narrow a bulk action. */
+export function typedMatching(): Matching {
+  return matchingIn(new FormData(document.querySelector<HTMLFormElement>(".job-matching") ?? undefined));
+}
+
 export function MatchingForm({ queue, state, matching }: { queue: string; state: string; matching: Matching }) {
   const { error, group, cause } = matching;
   const apply = (event: Event): void => {

@@ -13,10 +13,17 @@ import { Alert, Text } from "../../parts/text.js";
 import { CANCEL, mayChangeJobs, REMOVE, RETRY, RUN_NOW } from "./actions.js";
 import { FollowedFailures } from "./followed-failures.js";
 import { stateWord } from "./labels.js";
+import { typedMatching } from "./matching.js";
 import { noteChange } from "./requests.js";
 
 type BulkRequest = { queue: string; action: BulkAction; filter: JobFilter };
-type BulkResult = { count: number; isComplete: boolean; asOf?: number; failures?: FollowedFailure[] };
+type BulkResult = {
+  count: number;
+  isComplete: boolean;
+  asOf?: number;
+  counted?: string[];
+  failures?: FollowedFailure[];
+};
 
 const WORDING = { retry: RETRY, run: RUN_NOW, cancel: CANCEL, remove: REMOVE };
 const FOR_WAITING: readonly BulkAction[] = ["run", "cancel", "remove"];
@@ -32,6 +39,7 @@ const BY_STATE: Readonly<Record<NonNullable<JobFilter["state"]>, readonly BulkAc
 };
 /** Short requests pass every proxy, and show their progress. */
 const REQUEST_MS = 2000;
+const JOBS_PER_REQUEST = 40_000;
 
 export function PauseButton({ queue, isPaused }: { queue: string; isPaused: boolean }) {
   if (!mayChangeJobs()) return null;
@@ -51,14 +59,14 @@ export function PauseButton({ queue, isPaused }: { queue: string; isPaused: bool
 }
 
 /** Each button counts the jobs first, because the numbers on the page may be old or partial. */
-export function BulkButtons({ queue, filter }: Omit<BulkRequest, "action">) {
+export function BulkButtons({ queue, filter, mayRun = true }: Omit<BulkRequest, "action"> & { mayRun?: boolean }) {
   const [counting, setCounting] = useState<BulkAction | undefined>(undefined);
   const [problem, setProblem] = useState<string | undefined>(undefined);
   const start = async (action: BulkAction): Promise<void> => {
     setCounting(action);
     setProblem(undefined);
     try {
-      const request = { queue, action, filter };
+      const request = { queue, action, filter: { ...filter, ...typedMatching() } };
       const found = await tell<BulkResult>("v1/bulk-actions", "jobs", { ...request, dryRun: true });
       if (found.count > 0) askToChange(request, found);
       else
@@ -76,28 +84,34 @@ export function BulkButtons({ queue, filter }: Omit<BulkRequest, "action">) {
   const forUploads: BulkAction[] = filter.state === "retrying" ? ["run"] : [];
   return (
     <div class="bulk-buttons">
-      {(isUploadQueue(queue) ? forUploads : BY_STATE[filter.state]).map((action) => (
-        <button key={action} type="button" disabled={counting !== undefined} onClick={() => start(action)}>
-          {counting === action ? "Counting…" : WORDING[action].label.replace(/^\w+/, "$& all")}
-        </button>
-      ))}
+      {(isUploadQueue(queue) ? forUploads : BY_STATE[filter.state])
+        .filter((action) => mayRun || action !== "run")
+        .map((action) => (
+          <button key={action} type="button" disabled={counting !== undefined} onClick={() => start(action)}>
+            {counting === action ? "Counting…" : WORDING[action].label.replace(/^\w+/, "$& all")}
+          </button>
+        ))}
       <Alert class="bad">{problem}</Alert>
     </div>
   );
 }
 
-function askToChange(request: BulkRequest, { count, asOf, failures = [] }: BulkResult): void {
+function askToChange(request: BulkRequest, { count, asOf, counted = [], failures = [] }: BulkResult): void {
   const { question, explanation, yes } = WORDING[request.action];
   const { state, ...matching } = request.filter;
   const changed = signal<number | undefined>(undefined);
   const dialog = new AbortController();
-  const act = async (): Promise<void> => {
+  let left = counted;
+  const act = async (): Promise<string> => {
     changed.value ??= 0;
-    while (!dialog.signal.aborted) {
-      const result = await tell<BulkResult>("v1/bulk-actions", "jobs", { ...request, asOf, deadlineMs: REQUEST_MS });
+    while (left.length > 0 && !dialog.signal.aborted) {
+      const some = { ...request, asOf, counted: left.slice(0, JOBS_PER_REQUEST), deadlineMs: REQUEST_MS };
+      const result = await tell<BulkResult>("v1/bulk-actions", "jobs", some);
       changed.value += result.count;
-      if (result.isComplete) return;
+      if (result.isComplete) left = left.slice(JOBS_PER_REQUEST);
     }
+    const why = changed.value < count ? ", because their state has changed since the count" : "";
+    return `Changed ${many(changed.value, "job")}, and left out ${countText(count - changed.value)}${why}.`;
   };
   const body = (
     <>

@@ -75,11 +75,12 @@ export function attemptsOf(job: ShownJob): number {
 }
 
 /** Whether the latest run ended without using an attempt, as it does for a sleep, a wait or `retryAfter`. */
-function isReleased({ state, attempt, startedAt, errors }: ShownJob): boolean {
+function isReleased({ state, attempt, maxAttempts, startedAt, errors }: ShownJob): boolean {
   const failure = errors.at(-1);
   if (startedAt === undefined || (failure && (failure.startedAt ?? failure.at) >= startedAt)) return false;
-  // A job that was cancelled while it ran has counted that attempt.
-  return state === "waiting" || (state === "cancelled" && (attempt === 0 || attempt === failure?.attempt));
+  // A job that was cancelled while it ran has counted that attempt. After a last attempt, only a manual retry can have run it.
+  const isUncounted = attempt === 0 || (attempt === failure?.attempt && attempt !== maxAttempts);
+  return state === "waiting" || (state === "cancelled" && isUncounted);
 }
 
 /** The end of such a run is not stored, so it is shown as an instant. */
@@ -99,7 +100,8 @@ function releasedRun(job: ShownJob): Entry {
 function latestAttempt(job: ShownJob, now: number): Entry[] {
   const { state, attempt, startedAt, finishedAt, worker, leaseExpiresAt } = job;
   if (startedAt === undefined || state === "waiting" || state === "failed") return [];
-  if (state === "cancelled" && attempt <= (job.errors.at(-1)?.attempt ?? 0)) return [];
+  const failure = job.errors.at(-1);
+  if (state === "cancelled" && failure && (failure.startedAt ?? failure.at) >= startedAt) return [];
   const isExpired = hasExpiredLease(job, now);
   return [
     {
@@ -116,10 +118,12 @@ function latestAttempt(job: ShownJob, now: number): Entry[] {
 
 /** A sleep or a wait does not end an attempt. Only the part of the attempt after the last suspension is stored. */
 function attemptTitle(attempt: number, startedAt: number, { errors, steps = [] }: ShownJob): string {
-  const since = errors.findLast((error) => error.at <= startedAt && error.startedAt !== startedAt)?.at ?? 0;
+  const failure = errors.findLast((error) => error.at <= startedAt && error.startedAt !== startedAt);
+  const since = failure?.at ?? 0;
+  const isRetried = failure !== undefined && failure.step === undefined && failure.attempt >= attempt;
   const suspensions = steps.filter(({ kind }) => kind !== "step" && kind !== "call");
   const isResumed = suspensions.some((step) => step.startedAt >= since && step.startedAt < startedAt);
-  return `Attempt ${attempt}${isResumed ? ", resumed" : ""}`;
+  return `Attempt ${attempt}${isRetried ? " after a manual retry" : ""}${isResumed ? ", resumed" : ""}`;
 }
 
 function stepEntry(step: StepInfo, { job, now }: History): Entry {

@@ -15,7 +15,9 @@ import { firstLine } from "../jobs/labels.js";
 import { jobHref, readJobs, readQueues, useJobPoll } from "../jobs/requests.js";
 import { blocked, failing, MANY_DEAD_LETTERS, paused, useWatched, type Watched, WatchedQueue } from "./incidents.js";
 
-type FailedJob = Pick<JobInfo, "queue" | "id" | "attempt" | "error" | "compensation"> & { at?: number | undefined };
+type FailedJob = Pick<JobInfo, "queue" | "id" | "attempt" | "error" | "compensation" | "notUndone"> & {
+  at?: number | undefined;
+};
 /** `failed` has the dead-lettered jobs that were read, with the fully compensated sagas last. */
 type Found = { queues: readonly QueueOverview[]; failed: readonly FailedJob[] };
 type QueueCount = { queue: string; count: number };
@@ -66,8 +68,8 @@ async function readFailed({ queue, failed }: QueueOverview, limit: number): Prom
   return summaries.jobs.filter(({ state }) => state === "failed").map((job) => ({ ...job, queue }));
 }
 
-function isCompensated({ compensation }: FailedJob): boolean {
-  return compensation === "done";
+function isCompensated({ compensation, notUndone }: FailedJob): boolean {
+  return compensation === "done" && !notUndone;
 }
 
 /** Returns a headline for each kind of problem, the most urgent first. The list is empty only if the jobs are known to be well. */
@@ -107,9 +109,12 @@ function compensated({ queues, failed }: Found): Headline | undefined {
   return { tone: "warn", says, so };
 }
 
-function aboutOne({ id, queue, compensation }: FailedJob): Pick<Headline, "says" | "so"> {
+function aboutOne({ id, queue, compensation, notUndone }: FailedJob): Pick<Headline, "says" | "so"> {
   const so = compensation ? AFTER_COMPENSATION[compensation] : "It will not run again until you retry it.";
-  return { says: `Job ${id} in ${queue} is dead-lettered.`, so };
+  return {
+    says: `Job ${id} in ${queue} is dead-lettered.`,
+    so: notUndone ? "A compensation was skipped. Open the job to see which." : so,
+  };
 }
 
 function abandoned({ queues }: Found): Headline | undefined {
@@ -128,7 +133,8 @@ function stalled({ queues }: Found): Headline | undefined {
   );
   const [worst, ...others] = idle.toSorted((one, other) => other.oldestMs - one.oldestMs);
   if (!worst) return undefined;
-  const says = `A job in ${worst.queue} has been ready for ${spanText(worst.oldestMs)}.`;
+  const late = worst.ready > 0 ? `A job in ${worst.queue} has been ready` : `A schedule of ${worst.queue} has been due`;
+  const says = `${late} for ${spanText(worst.oldestMs)}.`;
   const also = others.length > 0 ? ` Also check ${namesOf(others)}.` : "";
   return { tone: "warn", says, so: `No job of this queue is running. Check that it has a worker.${also}` };
 }
@@ -183,7 +189,8 @@ function DeadLetters({ health: { found, watched } }: { health: JobHealth }) {
   );
 }
 
-function DeadLetter({ job: { queue, id, attempt, error = "", compensation, at } }: { job: FailedJob }) {
+function DeadLetter({ job }: { job: FailedJob }) {
+  const { queue, id, attempt, error = "", at } = job;
   return (
     <article class="card" data-job={id}>
       <header>
@@ -193,7 +200,7 @@ function DeadLetter({ job: { queue, id, attempt, error = "", compensation, at } 
         <span class="faint">
           dead-lettered after {many(attempt, "attempt")}
           {at !== undefined && `, ${agoText(at, now.value)}`}
-          {compensation === "done" && ", and compensated"}
+          {isCompensated(job) && ", and compensated"}
         </span>
       </header>
       <p class="bad">

@@ -9,7 +9,7 @@ import { session } from "../../live/session.js";
 import { LinesField, type LinesProps } from "../../parts/fields.js";
 import { type Shown, valueText } from "../../parts/key.js";
 import { recall, remember } from "../../parts/remembered.js";
-import { Alert, Text } from "../../parts/text.js";
+import { Alert, Lines, Text } from "../../parts/text.js";
 
 const ADOPTED_EVERY_MS = 2000;
 const TIMEOUTS = { "20 s": 20_000, "1 min": 60_000, "5 min": 300_000, "10 min": 600_000 } as const;
@@ -26,7 +26,11 @@ export function ProposalForm({ asked }: { asked(): void }) {
     event.preventDefault();
     remember(STORED, by);
     setProblem(undefined);
-    void propose({ text, name: name.trim(), by: by.trim(), deadlineMs }).catch(setProblem);
+    void propose({ text, name: name.trim(), by: by.trim(), deadlineMs }).catch((error: Refusal) => {
+      setProblem(error);
+      setText((typed) => typed || text);
+      setName((typed) => typed || name);
+    });
     setText("");
     setName("");
     asked();
@@ -67,13 +71,13 @@ function Field({ label, ...field }: LinesProps & { label: string }) {
 
 type Proposed = { text: string; name: string; by: string; deadlineMs: number };
 
-/** People may take long to vote, so the outcome is read from the list, not awaited. Rejects for bad input alone. */
+/** People may take long to vote, so the outcome is read from the list, not awaited. A vote against it is no failure. */
 async function propose({ text, name, by, deadlineMs }: Proposed): Promise<void> {
   const operations = operationsFor({ text, name: name || nameFor(text), by });
   try {
-    await tell("v1/transactions", "transaction", { ...textbook(), deadlineMs, operations });
+    await tell("v1/transactions", "transaction", { ...textbook(), deadlineMs, operations }, "POST", 2 * deadlineMs);
   } catch (error) {
-    if (error instanceof Refusal && (error.code === "invalid" || error.code === "too-large")) throw error;
+    if (!(error instanceof Refusal && error.code === "vetoed")) throw error;
   }
 }
 
@@ -106,7 +110,7 @@ export function Adopted() {
                   <Text>{String(key).slice(TEXTS.length)}</Text>
                 </th>
                 <td>
-                  <Text>{typeof shown.value === "string" ? shown.value : valueText(shown)}</Text>
+                  <Lines class="proposal">{typeof shown.value === "string" ? shown.value : valueText(shown)}</Lines>
                 </td>
               </tr>
             ))}

@@ -8,6 +8,7 @@ import { isTurnedAway, shownLocks, shownWhy } from "../../../encoding/user-keys.
 import { cutLine } from "../../../nodes/instrumentation/trace-filter.js";
 import { isStoreLane } from "../../../participants/recovery/reports.js";
 import { checkTraceQuery, fitsTraceQuery } from "../../../validation/traces.js";
+import { heuristicsOf } from "./trace-heuristics.js";
 import { titleOf } from "./trace-title.js";
 
 type Findings = {
@@ -79,6 +80,7 @@ export function summaryOf(txn: TxnId, steps: readonly Step[], nodes: readonly No
   const outcome = outcomeOf(found);
   // A request that was refused at first may commit when it is sent again.
   const why = outcome === "committed" ? undefined : (found.toldWhy ?? found.why);
+  const forced = heuristicsOf(steps);
   const { title, internal } = titleOf(steps);
   // A transaction in which a database takes part belongs to the application, whatever it writes here.
   const isInternal = internal && !steps.some(({ node }) => isStoreLane(node));
@@ -99,6 +101,7 @@ export function summaryOf(txn: TxnId, steps: readonly Step[], nodes: readonly No
     ...(way !== "led" && { way }),
     ...(coordinator !== undefined && { coordinator }),
     ...(why && { why: shownWhy(why) }),
+    ...(forced.length > 0 && { forced }),
     ...(files.length > 0 && { files }),
     ...(answeredAt !== undefined && { tookMs: Math.max(0, answeredAt - startedAt) }),
   };

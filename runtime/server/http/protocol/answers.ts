@@ -2,7 +2,7 @@
 
 import type { Ballot } from "../../../api/cluster/ballots.js";
 import { ERRORS, type ErrorCode } from "../../../api/error-codes.js";
-import { AyesError, nextAfter, type Why } from "../../../api/errors.js";
+import { AyesError, adviceAfterAbort, causeOf, isForcedNo, nextAfter, type Why } from "../../../api/errors.js";
 import type { OutcomeAnswer, Result, Value } from "../../../api/operations.js";
 import type { ReadResult } from "../../../api/reads.js";
 import type { WatchEvent } from "../../../api/watches.js";
@@ -62,6 +62,7 @@ function answerTo(code: ErrorCode, body: object): Answer {
 /** The error in every answer that is not a success. */
 export function errorBody(why: Why, next: string = nextAfter(why)): object {
   const { code, detail, next: _next, ...about } = why;
+  if (isForcedNo(why)) return { error: { code, message: causeOf(why), next: adviceAfterAbort(why), ...about } };
   return { error: { code, message: detail ?? ERRORS[code].says, next, ...about } };
 }
 

@@ -4,6 +4,7 @@ import { stream } from "hono/streaming";
 import type { StreamingApi } from "hono/utils/stream";
 import type { ReturningCluster } from "../../../api/cluster/cluster.js";
 import { AyesError } from "../../../api/errors.js";
+import { LIMITS } from "../../../api/limits.js";
 import type {
   Entry,
   ReadOptions,
@@ -13,8 +14,10 @@ import type {
   SnapshotQuery,
   SnapshotScan,
 } from "../../../api/reads.js";
+import { chunksOf } from "../../../jobs/key-requests.js";
 import { compact } from "../../../support/defined-properties.js";
 import { selectsAll } from "../../../validation/deletions.js";
+import { mustBe } from "../../../validation/expectations.js";
 import { errorForClient } from "../incidents.js";
 import { answerToError, answerToResult, ok, valueBody, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
@@ -33,7 +36,7 @@ import {
 import type { Route } from "../route.js";
 
 const CLEAR_FIELDS = [...BOUND_FIELDS, "limit", "reverse"];
-const SCAN_FIELDS = [...CLEAR_FIELDS, "values"];
+const SCAN_FIELDS = [...CLEAR_FIELDS, "values", "expiries"];
 const LINES = "application/x-ndjson";
 
 export const readRoutes: readonly Route[] = [
@@ -44,7 +47,9 @@ export const readRoutes: readonly Route[] = [
     async answer(request, { cluster }) {
       const given = queryOf(request, [...SCAN_FIELDS, ...READ_FIELDS]);
       const options = readOptionsOf(given);
-      const look = lookWith(cluster, options, flagOf(given.values) !== false);
+      const expiries = flagOf(given.expiries) ?? false;
+      if (typeof expiries !== "boolean") throw mustBe("expiries", "true or false", expiries);
+      const look = lookWith(cluster, options, flagOf(given.values) !== false, expiries);
       const query = scanOf(given, await boundsIn(given, probeOf(cluster, options)));
       const page = await look(query);
       if (wantsLines(request)) return linesFrom(request, query, page, look);
@@ -102,12 +107,26 @@ function flagOf(text: string | undefined): boolean | string | undefined {
 
 type PageBody = { entries: object[]; next?: SnapshotScan };
 
-function lookWith(cluster: ReturningCluster, options: ReadOptions, values: boolean) {
+function lookWith(cluster: ReturningCluster, options: ReadOptions, values: boolean, expiries: boolean) {
   return async (query: ScanQuery): Promise<PageBody> => {
+    if (values && expiries) return withExpiries(cluster, await cluster.scan(query, options), options);
     if (values) return pageBody(await cluster.scan(query, options));
     const { keys, next, ...page } = await cluster.keys(query, options);
     return { entries: keys.map((key) => ({ key })), ...page, ...(next && { next: { ...next, values } }) };
   };
+}
+
+/** Only a snapshot of named keys reports expiries. Its entries replace those of the scan, so that each value has its own expiry. */
+async function withExpiries(cluster: ReturningCluster, page: ScanPage, options: ReadOptions): Promise<PageBody> {
+  const entries: object[] = [];
+  for (const some of chunksOf(page.entries, LIMITS.readKeys)) {
+    const again = await cluster.snapshot({ keys: some.map(({ key }) => key), expiries: true }, options);
+    for (const [index, entry] of again.entries.entries()) {
+      const expiresAt = again.expiries?.[index];
+      if (entry.value !== undefined) entries.push({ ...keyBody(entry), ...(expiresAt && { expiresAt }) });
+    }
+  }
+  return { ...page, entries };
 }
 
 /** The cluster checks what is in the lists. */

@@ -3,12 +3,13 @@
 import { streamSSE } from "hono/streaming";
 import { fileKey } from "../../../../actors/data/file.js";
 import { AyesError } from "../../../api/errors.js";
-import type { Rights } from "../../../engines/calls/table.js";
+import { lackFor, type Rights } from "../../../engines/calls/table.js";
 import { requireObject } from "../../../validation/transactions.js";
 import { Scope } from "../../access/scope.js";
 import { FOLDER } from "../../room/own-file.js";
 import { requestText } from "../../room/request-text.js";
 import type { Room } from "../../room/room.js";
+import type { News } from "../../room/scene.js";
 import { noteStream } from "../http-traffic.js";
 import { type Answer, ok } from "../protocol/answers.js";
 import { BODY_BYTES, parseJson, readBody } from "../protocol/body.js";
@@ -80,7 +81,7 @@ export const roomRoutes: readonly Route<Served>[] = [
       const seen = numberOf(since);
       if (typeof seen !== "number" || !Number.isInteger(seen))
         throw new AyesError("invalid", "since must be a line number");
-      return eventsOf(request, room, seen);
+      return eventsOf(request, room, seen, lackFor(rights, "crash") === undefined);
     },
   },
 ];
@@ -95,7 +96,9 @@ function seatOf(request: Request): string {
 }
 
 /** A seat that is not known is an answer of its own, before the stream begins. */
-async function eventsOf(request: Request, room: Room, since: number): Promise<Response> {
+async function eventsOf(request: Request, room: Room, since: number, mayKill: boolean): Promise<Response> {
+  const dataOf = (news: News): string =>
+    JSON.stringify({ ...news, scene: { ...news.scene, chaos: news.scene.chaos && mayKill } });
   const leaving = new AbortController();
   request.env.outgoing.once("close", () => leaving.abort());
   const news = room.news(seatOf(request), since, leaving.signal);
@@ -104,8 +107,8 @@ async function eventsOf(request: Request, room: Room, since: number): Promise<Re
   return streamSSE(request, async (stream) => {
     const heart = setInterval(() => void stream.write(": nothing new\n\n"), HEARTBEAT_MS).unref();
     try {
-      if (!first.done) await stream.writeSSE({ data: JSON.stringify(first.value) });
-      for await (const event of news) await stream.writeSSE({ data: JSON.stringify(event) });
+      if (!first.done) await stream.writeSSE({ data: dataOf(first.value) });
+      for await (const event of news) await stream.writeSSE({ data: dataOf(event) });
     } finally {
       clearInterval(heart);
     }

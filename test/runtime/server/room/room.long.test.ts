@@ -141,12 +141,20 @@ t.test("the coordinator's page closes, and another one comes", async (t) => {
   await until("what was committed is there again", () => again.scene?.file === "tea at five\na roof\n");
 });
 
+t.test("a Persian name may have a zero-width non-joiner", async (t) => {
+  const guest = await Guest.enter(url, "علی\u200cرضا");
+  t.equal(guest.scene?.me.name, guest.name);
+  guest.close();
+  await ann.hears(`Client (${guest.name}) disconnected`);
+});
+
 t.test("what nobody should send is refused", async (t) => {
   const refusals: [string, object, number][] = [
     ["people", { name: "ann", part: "participant" }, 400],
     ["people", { name: "eve", part: "king" }, 400],
     ["people", { name: "../../ann", part: "participant" }, 400],
     ["people", { name: "a\u202eb", part: "participant" }, 400],
+    ["people", { name: "a\u200cb", part: "participant" }, 400],
     ["people", { name: " ", part: "participant" }, 400],
     ["people", { name: "x".repeat(41), part: "participant" }, 413],
     ["people", { name: 7, part: "participant" }, 400],

@@ -13,7 +13,7 @@ import { readObject } from "../../protocol/request.js";
 import { fromQuery, type Route } from "../../route.js";
 import { disconnectOf } from "./requests.js";
 
-const BULK_FIELDS = ["queue", "action", "filter", "dryRun", "asOf", "deadlineMs"];
+const BULK_FIELDS = ["queue", "action", "filter", "dryRun", "asOf", "counted", "deadlineMs"];
 
 export const incidentRoutes: readonly Route[] = [
   {
@@ -52,13 +52,24 @@ export const incidentRoutes: readonly Route[] = [
     method: "post",
     path: "/v1/bulk-actions",
     async answer(request, { cluster }) {
-      const { queue, action, filter, dryRun = false, asOf, deadlineMs } = await readObject(request, BULK_FIELDS);
+      const body = await readObject(request, BULK_FIELDS);
+      const { queue, action, filter, dryRun = false, asOf, counted, deadlineMs } = body;
       if (typeof dryRun !== "boolean") throw mustBe("dryRun", "true or false", dryRun);
       const limitMs =
         deadlineMs === undefined ? Number.POSITIVE_INFINITY : checkMs(deadlineMs, "deadlineMs", 1, LIMITS.deadlineMs);
       const bulk = new BulkRun(jobsIn(cluster), queue, checkChoice(action, BULK_ACTIONS, "action"), filter);
       if (asOf !== undefined) bulk.asOf = checkInteger(asOf, "asOf", 0, Number.MAX_SAFE_INTEGER);
-      if (dryRun) return ok({ count: await bulk.count(), isComplete: true, asOf: bulk.asOf, failures: bulk.repeated });
+      if (counted !== undefined) bulk.counted = checkFingerprints(counted);
+      if (dryRun) {
+        const count = await bulk.count();
+        return ok({
+          count,
+          isComplete: true,
+          asOf: bulk.asOf,
+          failures: bulk.repeated,
+          counted: [...(bulk.counted ?? [])],
+        });
+      }
       const signal = disconnectOf(request);
       let deadline = 0;
       const isComplete = await bulk.run(() => {
@@ -70,3 +81,8 @@ export const incidentRoutes: readonly Route[] = [
     },
   },
 ];
+
+function checkFingerprints(given: unknown): Set<string> {
+  if (Array.isArray(given) && given.every((one) => typeof one === "string")) return new Set(given);
+  throw mustBe("counted", "a list of strings from the response to a dry run", given);
+}

@@ -1,26 +1,29 @@
-/** A file of the cluster: its name opens its text, and it can be downloaded. */
+/** The name of a file opens its text, and a link to download it. */
 
-import { useState } from "preact/hooks";
-import { Lines, Text } from "../parts/text.js";
+import { useEffect, useState } from "preact/hooks";
+import type { FileStat } from "../../../../runtime/api/files.js";
+import { Lines, Text } from "../../parts/text.js";
 
 /** More is not read in a page. */
 const BYTES_MOST = 256 * 1024;
 
-export function FileText({ path }: { path: string }) {
+export function FileText({ file: { path, version } }: { file: FileStat }) {
   const address = `v1/files/${path.split("/").map(encodeURIComponent).join("/")}`;
-  const [text, setText] = useState<string | undefined>(undefined);
-  const read = (isOpen: boolean) => {
-    if (isOpen) void textAt(address).then(setText, () => setText("The server does not answer."));
-  };
+  const [isOpen, setOpen] = useState(false);
+  const [read, setRead] = useState<{ version: string; text: string } | undefined>(undefined);
+  useEffect(() => {
+    const show = (text: string): void => setRead({ version, text });
+    if (isOpen) void textAt(address).then(show, () => show("The server does not answer."));
+  }, [isOpen, version]);
   return (
-    <details class="file" onToggle={({ currentTarget }) => read(currentTarget.open)}>
+    <details class="file" onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
       <summary>
         <Text most={200}>{path}</Text>
       </summary>
       <a href={address} download={path.split("/").at(-1)}>
         Download
       </a>
-      {text !== undefined && <Lines>{text}</Lines>}
+      {read?.version === version && <Lines>{read.text}</Lines>}
     </details>
   );
 }
