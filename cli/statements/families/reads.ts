@@ -180,7 +180,7 @@ export const READS = {
   },
 } satisfies Family<ReadStatement, ReadReply>;
 
-/** The value is worth showing even if this second read fails, as it does on a server of an earlier release. */
+/** The value is worth showing even if this second read fails. */
 async function expiryOf({ key, version }: Pending<ReadResult>, session: Session): Promise<number | undefined> {
   const cluster = await session.cluster();
   const again = await cluster.snapshot({ keys: [key], expiries: true }, { read: "committed" }).catch(() => undefined);

@@ -52,6 +52,8 @@ export class BatchingEngine implements Engine {
   readonly #order = new KeyedQueue();
   /** The unfinished writes that could join a batch. */
   #inProgress = 0;
+  /** The callers of one batch tend to write again together, so the first of them waits for the others. */
+  #wasLastBatchShared = false;
   /** For each sender, the batch that takes further writes. */
   readonly #open = new Map<unknown, Batch>();
   readonly #unfinished = new Set<Batch>();
@@ -104,7 +106,8 @@ export class BatchingEngine implements Engine {
 
   async #commit(write: Write): Promise<Result> {
     const place = this.#order.enter(write.written, write.read);
-    const maxBatches = this.#inProgress === 0 || place.turn ? 0 : MAX_BATCHES;
+    const isAlone = this.#inProgress === 0 && !this.#wasLastBatchShared;
+    const maxBatches = isAlone || place.turn ? 0 : MAX_BATCHES;
     let ended: Ending | undefined;
     this.#inProgress += 1;
     if (place.turn) this.#noteHot(write);
@@ -184,7 +187,8 @@ export class BatchingEngine implements Engine {
 
   #note(batch: Batch, failure: Why | undefined): void {
     this.#unfinished.delete(batch);
-    if (batch.writes.length === 1 || failure?.code === "overloaded") return;
+    this.#wasLastBatchShared = batch.writes.length > 1;
+    if (!this.#wasLastBatchShared || failure?.code === "overloaded") return;
     this.#failures = failure ? this.#failures + 1 : 0;
     if (failure?.key !== undefined) this.#hot.add(coreKey(failure.key));
     if (failure && (failure.key === undefined || this.#failures > 1))

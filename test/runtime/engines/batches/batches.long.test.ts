@@ -47,7 +47,7 @@ CASES["deletions, additions, expiries, checks and functions share it too"] = asy
   t.same([outcomesOf(results), transactionsOf(results)], [["committed"], 1]);
   t.same(await valuesOf(app, ["mixed/gone", "mixed/new", "mixed/sum"]), [undefined, 2, 3]);
   const functions = await Promise.all(times(20, (index) => app.transaction((t) => t.put(`function/${index}`, 1))));
-  t.same([outcomesOf(functions), transactionsOf(functions)], [["committed"], 2]);
+  t.same([outcomesOf(functions), transactionsOf(functions)], [["committed"], 1], "after a batch, the first joins too");
 };
 
 CASES["some writes are always transactions of their own"] = async (t, app) => {

@@ -37,12 +37,12 @@ onClusters("validators, steps, recordings and crash points see single writes", a
   await owner.validate("n1", ({ operations }) => sizes.add(operations.length) && true);
   t.same([await burst(), [...sizes]], [[["committed"], 6], [1]], "a validator");
   await owner.validate("n1", { rule: "always" });
-  await until("batches are back", async () => (await burst())[1] === 2);
+  await until("batches are back", async () => (await burst())[1] === 1);
 
   const stop = owner.tracing.record(() => undefined);
   t.same(await burst(), [["committed"], 6], "a recording");
   stop();
-  await until("batches are back", async () => (await burst())[1] === 2);
+  await until("batches are back", async () => (await burst())[1] === 1);
 
   await owner.crash("n2", { at: "after-precommit-ack" });
   t.same(await burst(), [["committed"], 6], "a crash point");
