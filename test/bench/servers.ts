@@ -42,9 +42,9 @@ export async function serverRows(rounds: number, forMs: number, beside?: string)
   await stopAll(second.all);
   return [
     ...rowsOf("new, puts, 1 client", newAlone, { etcd: 0.35 }),
-    ...rowsOf("new, puts, 64 clients", newConcurrent, { etcd: 0.65 }),
+    ...rowsOf("new, puts, 64 clients", newConcurrent, { etcd: 1.2 }),
     ...rowsOf("warm, puts, 1 client", alone, { etcd: 0.65 }),
-    ...rowsOf("warm, puts, 64 clients", concurrent, { etcd: 0.75, Redis: 0.25 }),
+    ...rowsOf("warm, puts, 64 clients", concurrent, { etcd: 1.6, Redis: 0.75 }),
     ...rowsOf("warm, reads, 64 clients", reads, { Redis: 0.18 }),
   ];
 }

@@ -1,6 +1,6 @@
 /**
  * Answers for a write whose batch has an unknown outcome. Its caller must not get the id of the batch: if the caller repeated its own
- * write under that id, `outcome` would tell the other callers that their writes have committed. So each write gets an id of its own, which
+ * write under that id, `outcome` would tell the other callers that their writes have committed. So each write gets a separate id, which
  * consists of the id of the batch and a fingerprint of the write. Any process can resolve such an id.
  */
 

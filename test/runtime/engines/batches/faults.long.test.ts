@@ -40,7 +40,7 @@ t.test("a batch has committed, and its response is lost", async (t) => {
   proxy.mute();
   const { a, b } = await batchOf(app, [3000, 3000]);
   t.same(outcomesOf([a, b]), ["unknown"]);
-  t.not(a.txn, b.txn, "each write has an id of its own");
+  t.not(a.txn, b.txn, "each write has a separate id");
   t.same(await other.outcome(a.txn), { outcome: "committed", txn: a.txn }, "another process can look it up");
   const { version } = await other.get("a");
   t.same(await other.transact(add("a"), { id: a.txn }), { outcome: "committed", txn: version });
