@@ -129,6 +129,8 @@ function undecided(order: Order, { coordinator = CLIENT, participants }: Cast): 
     return "Outcome unknown: every node is down. The transaction waits until the nodes restart and read their logs.";
   }
   const promised = stillPrepared(order.trace.steps);
+  if (promised.length === 0 && order.passages.some(({ body }) => isTurnedAway(body)))
+    return `Not begun: ${coordinator} refused the request, and no participant is prepared.`;
   if (promised.length === 0) return "In progress: no participant is prepared yet.";
   return `In doubt: ${prepared(promised)} and waiting for the decision.`;
 }

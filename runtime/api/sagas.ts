@@ -133,6 +133,8 @@ export type SagaInfo = {
   undoing?: Undoing;
   /** For a child: the job that has sent it, and the name of that step. Only `queue.get()` returns it. */
   parent?: { queue: string; id: string; step: string };
+  /** Set for a dead-lettered child once the compensation of its parent has begun. The child can then not be retried. */
+  isParentUndone?: true;
 };
 
 export type RetryOptions = {

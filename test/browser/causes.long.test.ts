@@ -18,7 +18,11 @@ if (browser) {
     await visit.see(".begin [role=status]", /told to vote no once.*the next transaction is not affected/);
     await stage.tell("v1/links", { between: ["n1", "n2"], delayMs: 20_000 });
     await visit.see(".state", "The link between n1 and n2 is slowed by 20 s.");
+    await stage.run("crash n3 stay");
+    await visit.see("main", "n3 is down");
+    await visit.see("main", "The link between n1 and n2 is slowed by 20 s.");
     await stage.tell("v1/links", { between: ["n1", "n2"], delayMs: 0 });
+    await stage.run("restart n3");
   });
 
   t.test("a heuristic decision, a proposal without a coordinator, and the mismatch", async (t) => {

@@ -113,8 +113,11 @@ export async function statementsRun(t: Test, visit: Visit): Promise<void> {
   await run("put typed/a 1; put typed/b 1");
   await run("del typed/ --prefix");
   await visit.see("dialog", 'Delete 2 keys with the prefix "typed/"?');
+  await page.request.put(new URL("v1/keys/typed%2Fc", page.url()).href, { data: { late: true } });
   await visit.press("Delete", "dialog");
-  await visit.see(".answer pre", "deleted 2 keys");
+  await visit.see("dialog", 'Delete 3 keys with the prefix "typed/"?');
+  await visit.press("Delete", "dialog");
+  await visit.see(".answer pre", "deleted 3 keys");
   await page.getByRole("searchbox").fill("typ");
   await visit.see(".under", /^.*1 key, the same on n1, n2, n3/);
 }

@@ -99,12 +99,15 @@ async function filesAreManaged(t: Test, visit: Visit, app: ReturningStore): Prom
   const dataTransfer = await visit.page.evaluateHandle(
     '{ const dropped = new DataTransfer(); dropped.items.add(new File([], "empty")); dropped }',
   );
-  await visit.see(".upload", "Uploaded 1 file");
+  await visit.see(".upload", "Uploaded docs/a.txt");
   await visit.page.dispatchEvent(".upload", "drop", { dataTransfer });
   await visit.see(".compared th", "docs/empty");
 
   await save(visit, "Rename docs/a.txt", { path: "docs/empty" });
   await visit.see("dialog [role=alert]", "docs/empty exists already, so nothing was written");
+  await visit.page.getByLabel("New path").fill("../b.txt");
+  await visit.press("Rename", "dialog");
+  await visit.see("dialog [role=alert]", /^the path must/i);
   await visit.page.getByLabel("New path").fill("docs/b.txt");
   await visit.press("Rename", "dialog");
   await visit.miss("dialog");

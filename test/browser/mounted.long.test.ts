@@ -121,6 +121,11 @@ if (browser) {
     for (const id of ["saga", "failing"]) await reviews.cancel(id);
     t.same(await attemptsOf("saga", "cancelled"), ["Attempt 1 suspended"]);
     t.same(await attemptsOf("failing", "cancelled"), ["Attempt 1 failed"]);
+    await reviews.send(null, { id: "retried" });
+    await reviews.drain((job) => job.fail("declined"));
+    await reviews.retry("retried");
+    await reviews.drain(() => reviews.cancel("retried"));
+    t.same(await attemptsOf("retried", "cancelled"), ["Attempt 1 failed", "Attempt 1 after a manual retry cancelled"]);
   });
 
   t.test("keys are edited, unless the application was faster", async (t) => {

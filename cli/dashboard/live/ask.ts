@@ -105,7 +105,7 @@ async function answerIn<Answer>(response: Response, method: string | undefined):
   // People type one key into a field, and the page shows what a shell has to ask for.
   const refusal = new Refusal(
     code,
-    message.replace(/^operations\[\d+\]\./, "the "),
+    message.replace(/^(operations|checks)\[\d+\]\./, "the "),
     next.replace(/ \([^()]*see `ayes status`\)/, ""),
   );
   throw Object.assign(refusal, { file: body.error?.file });

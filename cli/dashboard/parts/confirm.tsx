@@ -69,7 +69,8 @@ function Dialog({ question: { title, body, yes, no = "Cancel", act } }: { questi
     setBusy(true);
     try {
       const result = await act(new FormData(event.target as HTMLFormElement));
-      if (typeof result !== "string") return close();
+      // An action may have asked the next question.
+      if (typeof result !== "string") return asked.value?.title === title ? close() : undefined;
       setFailure(undefined);
       setReport(result);
     } catch (error) {

@@ -198,9 +198,13 @@ function Locked({ doubt: { keys, files = [] } }: { doubt: InDoubtStatus }) {
 }
 
 function linkText({ waitingFor }: InDoubtStatus): string {
-  const link = cluster.value?.links?.find(({ between }) => between.some((id) => waitingFor.includes(id)));
-  if (!link) return "";
-  return `The link between ${link.between.join(" and ")} is ${link.cut ? "cut" : `slowed by ${spanText(link.delayMs)}`}. `;
+  return (cluster.value?.links ?? [])
+    .filter(({ between }) => between.some((id) => waitingFor.includes(id)))
+    .map(
+      ({ between, cut, delayMs }) =>
+        `The link between ${between.join(" and ")} is ${cut ? "cut" : `slowed by ${spanText(delayMs)}`}. `,
+    )
+    .join("");
 }
 
 /** Explains in one sentence why it is not decided. */
@@ -212,6 +216,7 @@ function explain(doubt: InDoubtStatus, nodes: readonly NodeStatus[]): string {
   const [timeoutMs] = Object.values(doubt.waits ?? {}).flatMap((wait) => wait.timeoutMs ?? []);
   if (timeoutMs !== undefined) return `It is under way, and times out in ${spanText(timeoutMs)}.`;
   if (missing) return `It ends when ${missing} can be asked.`;
+  if (linkText(doubt)) return "It ends when their messages arrive.";
   return doubt.waitingFor.length > 0 ? "Every node that it waits for is up." : "It is under way.";
 }
 

@@ -57,7 +57,7 @@ export function headlinesOf(status: Status, ofJobs: readonly Headline[]): Headli
   // The headline of a blocked transaction already names the node that it waits for, but not why that node has failed.
   const isNamed = ({ id }: NodeStatus): boolean => blocking?.remedies?.some(({ node }) => node === id) === true;
   const unnamed = status.nodes.filter((node) => !isNamed(node));
-  const failures = [away(unnamed, status), failing(status), cutLinks(status)];
+  const failures = [away(unnamed, status), failing(status), cutLinks(status) ?? slowLink(status)];
   const [outages, others] = [true, false].map((is) => failures.filter((one) => Boolean(one?.isOutage) === is));
   const ofNodes = [blocking, ...(outages ?? []), lateVote(status), wrong(status), ...(others ?? []), voting(status)];
   return problemsOr([...ofNodes, ...ofJobs], well(status));
@@ -196,12 +196,14 @@ function causesOutage(node: NodeStatus, status: Status): boolean {
   return stopped === "all" || stopped === "some" || (stopped === "two-phase" && status.protocol === "2pc");
 }
 
-function well({ nodes, inDoubt, links = [] }: Status): Headline {
+function slowLink({ links = [] }: Status): Headline | undefined {
   const slow = links.find(({ delayMs }) => delayMs >= OLD_MS);
-  if (slow) {
-    const says = `The link between ${listed(slow.between)} is slowed by ${spanText(slow.delayMs)}.`;
-    return { tone: "warn", says, so: "A write that needs this link waits for it, and can time out." };
-  }
+  if (!slow) return undefined;
+  const says = `The link between ${listed(slow.between)} is slowed by ${spanText(slow.delayMs)}.`;
+  return { tone: "warn", says, so: "A write that needs this link waits for it, and can time out." };
+}
+
+function well({ nodes, inDoubt }: Status): Headline {
   const delay = delayText(nodes);
   if (delay) return { tone: "warn", says: delay, so: "Such a delay can be normal under load." };
   const busy =

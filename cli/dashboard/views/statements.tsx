@@ -2,7 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { Refusal, tell } from "../live/ask.js";
+import { type Refusal, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";
 import { confirm } from "../parts/confirm.js";
 import { LinesField } from "../parts/fields.js";
@@ -104,10 +104,9 @@ async function execute(text: string, confirmed?: string): Promise<void> {
   const { question, ...answer } = await tell<Answer>("v1/statements", "statement", body);
   hurry();
   if (question === undefined) return remember(text, answer.text.trimEnd(), answer.code === 0);
-  if (confirmed) throw new Refusal("declined", "Nothing was deleted, because the number has changed", "run it again");
   confirm({
     title: visible(question),
-    body: <p>This cannot be undone.</p>,
+    body: <p>{confirmed && "The number has changed, so nothing was deleted yet. "}This cannot be undone.</p>,
     yes: "Delete",
     act: () => execute(text, question),
   });

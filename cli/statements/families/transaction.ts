@@ -153,10 +153,11 @@ export const TRANSACTION = {
       session.requireNone();
       const reply = await session.transact(steps, options);
       const { result } = reply;
-      if (result.outcome !== "aborted" || !result.txn || !(reply.repeated || result.why.code === "repeated"))
-        return reply;
-      const forced = await forcedFor(await session.cluster(), result.txn);
-      return forced.length > 0 ? { kind: "outcome", answer: { ...result, txn: result.txn }, forced } : reply;
+      if (result.outcome === "committed" || !result.txn) return reply;
+      if (!reply.repeated && result.why.code !== "repeated" && result.why.code !== "abandoned") return reply;
+      const cluster = await session.cluster();
+      const forced = await forcedFor(cluster, result.txn);
+      return forced.length > 0 ? { kind: "outcome", answer: await cluster.outcome(result.txn), forced } : reply;
     },
     race: async ({ steps }, session) => {
       session.requireNone();

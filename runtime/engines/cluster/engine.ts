@@ -1,6 +1,6 @@
 /** The engine of an embedded cluster: each call goes to its part of the assembly, as long as the cluster is open. */
 
-import { AyesError, asAyesError } from "../../api/errors.js";
+import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import type { Doubts } from "../../api/in-doubt.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../../api/limits.js";
 import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
@@ -22,6 +22,7 @@ import { ISOLATED, mayBeOverruled } from "./machines/outdated-coordinator.js";
 import type { Parts } from "./parts.js";
 import { lookUpOutcome } from "./routing/outcomes.js";
 import type { Runnable } from "./runner.js";
+import { contradicted, heuristicsText } from "./tracing/trace-heuristics.js";
 
 export class EmbeddedEngine implements ClusterEngine {
   readonly name = "a cluster";
@@ -84,7 +85,22 @@ export class EmbeddedEngine implements ClusterEngine {
 
   transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
     const run = () => this.#retries.run((how) => this.#transact(operations, how), options);
-    return options?.id === undefined ? run() : whileSending(options.id, run);
+    return options?.id === undefined
+      ? run()
+      : whileSending(options.id, run).then((result) => this.#unlessForced(result));
+  }
+
+  /** An abort does not prove that nothing was written if an operator has forced a participant to commit. */
+  async #unlessForced(result: Result): Promise<Result> {
+    const why = result.outcome === "aborted" && (await this.#mismatchOf(result));
+    return why ? { outcome: "unknown", txn: result.txn, why } : result;
+  }
+
+  /** A heuristic decision cannot contradict a readable log, so an abort with a logged reason needs no question to the nodes. */
+  async #mismatchOf({ txn, why: { code } }: { txn: string; why: Why }): Promise<Why | undefined> {
+    const forced = code === "abandoned" || code === "repeated" ? await this.#inner.doubt.forcedOn(txn) : [];
+    if (!contradicted(forced, "aborted")) return undefined;
+    return { code, detail: heuristicsText(forced, "aborted"), next: "do not repeat the write before that check" };
   }
 
   #transact(operations: readonly Operation[], options: TransactOptions | undefined): Promise<Result> {
@@ -121,7 +137,7 @@ export class EmbeddedEngine implements ClusterEngine {
     const answer = await lookUpOutcome(router, checkId(txn), DEFAULT_DEADLINE_MS).catch(refuse);
     if (answer.outcome === "aborted" && (await mayBeOverruled(answer.why, supervisor)))
       throw new AyesError("unavailable", ISOLATED);
-    return answer;
+    return answer.outcome === "aborted" ? { ...answer, why: (await this.#mismatchOf(answer)) ?? answer.why } : answer;
   }
 
   close(): Promise<void> {

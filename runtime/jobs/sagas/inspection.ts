@@ -33,17 +33,20 @@ export async function sagasOf(source: Source, jobs: readonly JobRecord[], withSt
     const head = heads.get(job);
     const saga = head?.sentAt === job.sentAt && (await sagaOf(source, job, head, withSteps));
     const undoing = withSteps ? await undoingOf(source.keys, job.id, false) : undefined;
-    const parent = withSteps ? await parentOf(source.keys, job) : undefined;
-    infos.push({ ...saga, ...compact({ undoing, parent }) });
+    const parent = withSteps || job.state === "failed" ? await parentOf(source.keys, job) : undefined;
+    const [above] = parent && job.state === "failed" ? await source.keys.read([headKey(parent)]) : [];
+    const isParentUndone = isUndone(above?.value as Head | undefined) || undefined;
+    infos.push({ ...saga, ...compact({ undoing, parent: withSteps ? parent : undefined, isParentUndone }) });
   }
   return infos;
 }
 
+function isUndone(head: Head | undefined): boolean {
+  return head?.state === "compensating" || head?.state === "compensated";
+}
+
 async function sagaOf(source: Source, job: JobRecord, head: Head, withSteps: boolean): Promise<SagaInfo> {
-  const rows =
-    withSteps || head.state === "compensating" || head.state === "compensated"
-      ? await readSteps(source.keys, head.run)
-      : [];
+  const rows = withSteps || isUndone(head) ? await readSteps(source.keys, head.run) : [];
   const pivot = rows.filter((row) => row.pivot).at(-1)?.order ?? 0;
   // A step that has failed without the option `retry` has written nothing. Unless its failure is final, its row only keeps its position.
   const shown = rows.filter((row) => row.kind !== "step" || row.state !== "failed" || row.failures || row.thrown);

@@ -232,6 +232,12 @@ await t.test(
         `the records of ${node}`,
       );
     }
+    const mismatch = {
+      detail: /^Heuristic mismatch: an operator forced n1, n2 and n3 to commit/,
+      next: /^do not repeat/,
+    };
+    t.match(await cluster.outcome("h2"), { outcome: "aborted", why: mismatch });
+    t.match(await cluster.put("stock", 60, { id: "h2" }), { outcome: "unknown", why: mismatch });
     t.match(await run("trace"), /h2 +mismatch/);
     for (const statement of ["trace h2", "outcome h2", "tx --id h2 put stock 60", "doubt forget h2; outcome h2"]) {
       const text = await run(statement);

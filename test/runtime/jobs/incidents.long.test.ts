@@ -128,6 +128,24 @@ const CASES: Record<string, (t: Test, queue: ReturningQueue, app: ReturningStore
     t.match(await listing(app, queue.name, {}), [{ compensation: "done", notUndone: ["charge"] }]);
   },
 
+  async "a dead child says that its parent is being undone"(t, queue, app) {
+    const [pages, refunds] = [app.queue(`${queue.name}-pages`), `${queue.name}-undo`];
+    const parents = () =>
+      queue.drain(async (job) => {
+        if (job.data) await job.step("charge", () => 1, { undo: { queue: refunds } });
+        await job.child("page", pages, job.id);
+      });
+    for (const [id, hasUndo] of Object.entries({ undone: true, plain: false })) await queue.send(hasUndo, { id });
+    await parents();
+    await pages.drain((job) => job.fail("torn"));
+    await parents();
+    const dead = await pages.list({ state: "failed" });
+    t.strictSame(Object.fromEntries(dead.map((job) => [job.data, job.isParentUndone])), {
+      undone: true,
+      plain: undefined,
+    });
+  },
+
   async "sagas are compensated, and their compensations are spared"(t, queue) {
     for (const id of ["cancelled", "removed", "failed"]) await queue.send(null, { id, group: id });
     const undone: string[] = [];

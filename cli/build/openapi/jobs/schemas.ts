@@ -59,6 +59,7 @@ const Saga = z.object({
   notUndone: z.array(z.string()).describe("The steps whose compensations were cancelled or removed."),
   undoing: Undoing,
   parent: z.object({ queue: Queue, id: JobId, step: z.string() }).describe("The job that has sent this child."),
+  isParentUndone: z.literal(true).describe("Set for a dead-lettered child once its parent's compensation has begun."),
 });
 
 const FailedAttempt = z.object({

@@ -74,7 +74,7 @@ async function send(chosen: readonly Chosen[], again: () => void): Promise<void>
       await writeFile(file, seen, stopping.signal, show);
       count += 1;
     }
-    ended.value = { done: `Uploaded ${many(count, "file")}.` };
+    ended.value = { done: `Uploaded ${count === 1 ? chosen[0]?.path : many(count, "file")}.` };
   } catch (error) {
     ended.value = {
       problem: `Uploaded ${count} of ${many(chosen.length, "file")}. ${chosen[count]?.path}: ${(error as Refusal).text}`,

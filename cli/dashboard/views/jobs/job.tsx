@@ -63,12 +63,7 @@ async function readHistory(queue: string, id: string): Promise<History | null> {
   // Compensations run newest first, so the one that is under way belongs to the earliest of these steps.
   const sent = (job.steps ?? []).flatMap(({ undo }) => (undo && !["held", "dropped"].includes(undo.state) ? undo : []));
   const listings = await Promise.all(sent.slice(0, MAX_COMPENSATIONS).map((undo) => readJob(undo.queue, undo.id)));
-  const [parent] = job.parent && job.state === "failed" ? (await readJob(job.parent.queue, job.parent.id)).jobs : [];
-  return {
-    job: { ...job, isParentUndone: parent?.compensation !== undefined },
-    now,
-    compensations: listings.flatMap((listing) => listing.jobs),
-  };
+  return { job, now, compensations: listings.flatMap((listing) => listing.jobs) };
 }
 
 function Buttons({ history: { job, now }, changed }: { history: History; changed(): void }) {

@@ -36,12 +36,16 @@ type Figure = { title: string; text: string; meaning: string };
 const LARGE_QUEUE = 10_000;
 const LARGE_QUEUE_POLL_MS = 15_000;
 
-export function figuresOf({ recent, oldestMs }: QueueOverview): Figure[] {
+export function figuresOf({ recent, oldestMs, ready }: QueueOverview): Figure[] {
   return [
     { title: "Throughput", text: throughputText(recent), meaning: "jobs done, last 5 minutes" },
     { title: "Waiting time", text: optionalSpanText(recent.waitMs), meaning: "median, from due to started" },
     { title: "Run time", text: optionalSpanText(recent.runMs), meaning: "median of the last attempts" },
-    { title: "Oldest ready", text: optionalSpanText(oldestMs || undefined), meaning: "waiting for a worker now" },
+    {
+      title: "Oldest ready",
+      text: optionalSpanText((ready && oldestMs) || undefined),
+      meaning: "waiting for a worker now",
+    },
   ];
 }
 

@@ -34,7 +34,6 @@ export function readActivity(queue: string): Promise<Activity> {
 
 /** A job as it comes over HTTP, where binary values are base64. */
 export type ShownJob = JobInfo & {
-  isParentUndone?: boolean;
   preview?: string;
   bytes?: string;
   resultBytes?: string;

@@ -75,11 +75,11 @@ export function attemptsOf(job: ShownJob): number {
 }
 
 /** Whether the latest run ended without using an attempt, as it does for a sleep, a wait or `retryAfter`. */
-function isReleased({ state, attempt, maxAttempts, startedAt, errors }: ShownJob): boolean {
+function isReleased({ state, attempt, dueAt = 0, startedAt, errors }: ShownJob): boolean {
   const failure = errors.at(-1);
   if (startedAt === undefined || (failure && (failure.startedAt ?? failure.at) >= startedAt)) return false;
-  // A job that was cancelled while it ran has counted that attempt. After a last attempt, only a manual retry can have run it.
-  const isUncounted = attempt === 0 || (attempt === failure?.attempt && attempt !== maxAttempts);
+  // A job that was cancelled while it ran has counted that attempt. A released run has left a later due time, and a manual retry has not.
+  const isUncounted = attempt === 0 || (attempt === failure?.attempt && dueAt >= startedAt);
   return state === "waiting" || (state === "cancelled" && isUncounted);
 }
 

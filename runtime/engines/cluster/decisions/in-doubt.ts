@@ -86,6 +86,15 @@ export class DoubtService implements Doubts {
     return this.#stores.add(found);
   }
 
+  /** The heuristic decisions for a transaction that are not yet confirmed or forgotten. */
+  async forcedOn(txn: TxnId): Promise<ForcedOutcome[]> {
+    const asked = this.#supervisor.children().map(async (child) => {
+      const doubts = await this.#ask(child, (control) => control.doubts());
+      return (doubts?.forced ?? []).flatMap((one) => (one.txn === txn ? { ...one, node: child.spec.self } : []));
+    });
+    return (await Promise.all(asked)).flat();
+  }
+
   async resolve(txn: string, order: Order, options: ResolveOptions): Promise<Doubt> {
     this.#requireOpen();
     const id = checkId(txn);
