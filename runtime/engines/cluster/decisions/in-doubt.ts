@@ -61,6 +61,8 @@ export type DoubtOptions = {
 
 const ENDS_WITHIN_MS = 10_000;
 const POLL_MS = 20;
+/** A caller waits for this answer, so a node that hangs must not delay it for long. */
+const FORCED_WITHIN_MS = 1000;
 
 export class DoubtService implements Doubts {
   readonly #supervisor: Supervisor;
@@ -89,7 +91,7 @@ export class DoubtService implements Doubts {
   /** The heuristic decisions for a transaction that are not yet confirmed or forgotten. */
   async forcedOn(txn: TxnId): Promise<ForcedOutcome[]> {
     const asked = this.#supervisor.children().map(async (child) => {
-      const doubts = await this.#ask(child, (control) => control.doubts());
+      const doubts = await this.#ask(child, (control) => control.doubts(), FORCED_WITHIN_MS);
       return (doubts?.forced ?? []).flatMap((one) => (one.txn === txn ? { ...one, node: child.spec.self } : []));
     });
     return (await Promise.all(asked)).flat();
@@ -193,8 +195,8 @@ export class DoubtService implements Doubts {
     return new Map(found);
   }
 
-  async #ask<T>(child: Child, work: Call<T>): Promise<T | undefined> {
-    return child.host && this.#faults.isPaused(child.host) ? undefined : callIfUp(child, work);
+  async #ask<T>(child: Child, work: Call<T>, deadlineMs?: number): Promise<T | undefined> {
+    return child.host && this.#faults.isPaused(child.host) ? undefined : callIfUp(child, work, deadlineMs);
   }
 }
 
