@@ -1,5 +1,6 @@
 /** Generates the load of a benchmark: many clients, each with one request under way. */
 
+import { setMaxListeners } from "node:events";
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
@@ -103,7 +104,7 @@ class Client {
   readonly #tally: Tally;
   readonly #endAt: number;
   readonly #value: string;
-  readonly #options: Pick<TransactOptions, "protocol">;
+  readonly #options: Pick<TransactOptions, "protocol" | "signal">;
 
   constructor(cluster: ReturningCluster, load: Load, board: Board, tally: Tally, endAt: number) {
     this.#cluster = cluster;
@@ -112,7 +113,10 @@ class Client {
     this.#tally = tally;
     this.#endAt = endAt;
     this.#value = sampleValue(load);
-    this.#options = load.protocol ? { protocol: load.protocol } : {};
+    // A write with a signal joins no batch, so the report has the costs of single transactions.
+    const { signal } = new AbortController();
+    setMaxListeners(0, signal);
+    this.#options = load.protocol ? { protocol: load.protocol } : { signal };
   }
 
   /** One client. Its state is all in its loop and on its tape, so that one object serves them all. */
