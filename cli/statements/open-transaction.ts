@@ -5,6 +5,7 @@ import { AyesError, asAyesError, type Why } from "../../runtime/api/errors.js";
 import type { TransactionFiles } from "../../runtime/api/files.js";
 import type { Check, Key, Operation } from "../../runtime/api/operations.js";
 import type { KeyPage, ReadOptions, ReadResult, ScanQuery } from "../../runtime/api/reads.js";
+import { decodeValue, encodeValue } from "../../runtime/encoding/values.js";
 import { isAbout } from "../../runtime/engines/retries.js";
 import { Attempt, type Look } from "../../runtime/transactions/attempt.js";
 import { Stagings } from "../../runtime/transactions/files/stagings.js";
@@ -105,7 +106,11 @@ export class OpenTransaction {
 
   /** Ends it, unless it is refused before it becomes a transaction. */
   async commit(cluster: ReturningCluster, options: Interruptible = {}): Promise<{ result: Ending; account: Account }> {
-    const account = this.#attempt.content;
+    const { written, ...read } = this.#attempt.content;
+    const decoded = written.map((one) =>
+      "value" in one ? { ...one, value: decodeValue(encodeValue(one.value)) } : one,
+    );
+    const account = { ...read, written: decoded };
     return { result: await this.#end(cluster, account, options), account };
   }
 
