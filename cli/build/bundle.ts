@@ -129,6 +129,7 @@ async function bundle(entries: readonly string[], dir: string, { output, placeOf
       ...(output.format === "cjs" ? [traceableLmdb(), requiredOnDemand(join(FOLDER, "runtime"))] : []),
       ...(entries.includes(SHELL) ? [chunksLoadedOnce(nameOf(CLIENT)), honoForSandboxes()] : []),
       places(placeOf),
+      compactCertificates(),
     ],
     ...(hasRealTimers && { transform: { inject: REAL_GLOBALS } }),
   });
@@ -138,6 +139,20 @@ async function bundle(entries: readonly string[], dir: string, { output, placeOf
   };
   await build.write({ dir, ...output, banner, comments: { jsdoc: false } });
   await build.close();
+}
+
+/** The chunk with node-forge, which makes certificates, loses its whitespace, which would add 100 kB to the package. All names stay. */
+function compactCertificates(): Plugin {
+  return {
+    name: "compact-certificates",
+    async generateBundle(_, files) {
+      const { minifySync } = await import("rolldown/utils");
+      for (const file of Object.values(files)) {
+        if (file.type === "chunk" && file.moduleIds.some((id) => id.includes(join("node_modules", "node-forge"))))
+          file.code = minifySync(file.fileName, file.code, { compress: false, mangle: false }).code;
+      }
+    },
+  };
 }
 
 function nameOf(module: string): string {
