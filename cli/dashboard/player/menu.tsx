@@ -70,6 +70,7 @@ function Menu({ menu, stage, isOutdated, close }: MenuProps) {
   useEffect(() => {
     if (isOutdated) leave();
   }, [isOutdated]);
+  useEffect(() => markPlayground(box.current?.closest(".playground")), []);
   const left = Math.max(0, Math.min(stage.width - WIDTH, anchor.x + (anchor.width - WIDTH) / 2));
   // The menu stands below its item, or else above it, so that the item's state stays in sight.
   const height = TITLE_HEIGHT + choices.length * ITEM_HEIGHT;
@@ -126,4 +127,9 @@ function TargetButton({ item, clicks }: { item: Item; clicks: Clicks }) {
       onClick={(event) => clicks.open(item, event)}
     />
   );
+}
+
+function markPlayground(playground: Element | null | undefined): () => void {
+  playground?.setAttribute("data-menu", "");
+  return () => playground?.removeAttribute("data-menu");
 }
