@@ -38,6 +38,11 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/runtime/server/http/http-files-curl.test.ts": ["file as"],
   "test/runtime/server/http/costly-json.test.ts": ["JSON in a body"],
   "test/runtime/server/http/memory.test.ts": ["memory for requests and unread responses"],
+  "test/runtime/server/http/large-writes.long.test.ts": [
+    "requests of over 64 KiB that the server reads and answers at a time",
+    "transactions of over 8 KiB among them, counted once for each replica",
+  ],
+  "test/runtime/engines/batches/clusters.long.test.ts": ["batches of writes in progress in one store"],
   "test/runtime/server/http/stalled-clients.long.test.ts": ["concurrent backups and exports"],
   "test/runtime/server/http/http-files-streams.test.ts": ["time for a body", "concurrent file uploads"],
   "test/runtime/server/http/slow-readers.long.test.ts": [

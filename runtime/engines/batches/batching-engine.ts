@@ -54,6 +54,8 @@ export class BatchingEngine implements Engine {
   #inProgress = 0;
   /** The callers of one batch tend to write again together, so the first of them waits for the others. */
   #wasLastBatchShared = false;
+  /** The unfinished write that was sent at once. Further writes of its keys go straight to the engine, which combines them. */
+  #first: Write | undefined;
   /** For each sender, the batch that takes further writes. */
   readonly #open = new Map<unknown, Batch>();
   readonly #unfinished = new Set<Batch>();
@@ -110,7 +112,8 @@ export class BatchingEngine implements Engine {
     const maxBatches = isAlone || place.turn ? 0 : MAX_BATCHES;
     let ended: Ending | undefined;
     this.#inProgress += 1;
-    if (place.turn) this.#noteHot(write);
+    if (place.turn || this.#first?.written.some((key) => write.written.includes(key))) this.#noteHot(write);
+    if (isAlone) this.#first = write;
     try {
       for (let count = 0; count < maxBatches; count += 1) {
         const batch = this.#join(write);
@@ -125,6 +128,7 @@ export class BatchingEngine implements Engine {
       return this.#noted(write, await sending);
     } finally {
       this.#inProgress -= 1;
+      if (isAlone) this.#first = undefined;
       place.leave();
     }
   }
