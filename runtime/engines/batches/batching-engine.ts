@@ -108,12 +108,8 @@ export class BatchingEngine implements Engine {
 
   async #commit(write: Write): Promise<Result> {
     const place = this.#order.enter(write.written, write.read);
-    const isAlone = this.#inProgress === 0 && !this.#wasLastBatchShared;
-    const maxBatches = isAlone || place.turn ? 0 : MAX_BATCHES;
+    const maxBatches = this.#begin(write, place);
     let ended: Ending | undefined;
-    this.#inProgress += 1;
-    if (place.turn || this.#first?.written.some((key) => write.written.includes(key))) this.#noteHot(write);
-    if (isAlone) this.#first = write;
     try {
       for (let count = 0; count < maxBatches; count += 1) {
         const batch = this.#join(write);
@@ -128,9 +124,18 @@ export class BatchingEngine implements Engine {
       return this.#noted(write, await sending);
     } finally {
       this.#inProgress -= 1;
-      if (isAlone) this.#first = undefined;
+      if (this.#first === write) this.#first = undefined;
       place.leave();
     }
+  }
+
+  /** Counts a write as unfinished, and returns how many batches it may try. */
+  #begin(write: Write, { turn }: Place): number {
+    const isAlone = this.#inProgress === 0 && !this.#wasLastBatchShared;
+    this.#inProgress += 1;
+    if (turn || this.#first?.written.some((key) => write.written.includes(key))) this.#noteHot(write);
+    if (isAlone) this.#first = write;
+    return isAlone || turn ? 0 : MAX_BATCHES;
   }
 
   /** Sends a write alone. If an earlier write of one of its keys is in a batch, it first waits for that, for up to half of its deadline. */
