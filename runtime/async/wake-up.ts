@@ -18,7 +18,7 @@ export class Waiters {
         this.#waiting.delete(wake);
         resolve();
       };
-      const timer = ms === undefined ? undefined : setTimeout(wake, ms);
+      const timer = ms === undefined ? undefined : setTimeout(wake, Math.max(0, ms));
       this.#waiting.add(wake);
     });
   }
@@ -46,5 +46,5 @@ export class Bell {
 
 /** Resolves after `ms`, or as soon as `signal` is aborted, which may have happened before the call. */
 export function sleepUnlessAborted(ms: number, signal: AbortSignal): Promise<void> {
-  return sleep(ms, undefined, { signal }).catch(() => undefined);
+  return sleep(Math.max(0, ms), undefined, { signal }).catch(() => undefined);
 }
