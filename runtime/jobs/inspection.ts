@@ -256,7 +256,7 @@ export async function retry(inspected: Inspected, queue: unknown, id?: unknown, 
   const [saga] = await sagasOf(jobsIn(inspected), [job], false);
   const reason = saga?.compensation
     ? "its compensation has begun"
-    : "its parent cannot be retried, or may have continued without it";
+    : "its parent has ended and cannot be retried, or has gone on without it or still may";
   throw new AyesError("invalid", `job ${wanted} of queue ${name} cannot be retried, because ${reason}`, {
     next: "send a new job instead. If a compensation has failed, retry that job",
   });
