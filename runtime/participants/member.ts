@@ -197,7 +197,7 @@ export function requireStores(stores: Stores): void {
       const detail = `${JSON.stringify(name)} is ${describe(store)}, not a database adapter. Wrap your pool or file with ${ADAPTERS.calls}`;
       throw new AyesError("invalid", detail);
     }
-    const hasOldName = "promised" in store && typeof store.promised === "function";
+    const hasOldName = typeof (store as { promised?: unknown }).promised === "function";
     if ("decides" in store || (typeof store.prepared === "function" && !hasOldName)) continue;
     const detail = hasOldName
       ? "has a promised() method, which Ayes does not call. Rename it to prepared(), and promise() of its branches to prepare()"
