@@ -11,10 +11,10 @@ export type Breakpoint = {
   statement: RegExp;
   moment: Moment;
   /**
-   * The connection continues when the returned promise resolves. `cut` closes the connection. `stall` keeps the connection open
-   * and never resolves.
+   * The connection continues when the returned promise resolves. `cut` closes the connection, and `reset` ends it with a TCP
+   * reset. `stall` keeps the connection open and never resolves.
    */
-  action(connection: { cut(): void; stall(): Promise<never> }): unknown;
+  action(connection: { cut(): void; reset(): void; stall(): Promise<never> }): unknown;
 };
 type MarkedBreakpoint = Breakpoint & { marker: string };
 
@@ -31,6 +31,7 @@ export class BreakpointProxy extends FaultProxy {
   override rule: Rule = ({ client, server, cut }) => {
     let armed: MarkedBreakpoint | undefined;
     let awaitsResponse: Breakpoint | undefined;
+    const reset = () => void client.resetAndDestroy();
     const reachedBy = (text: string) => {
       armed = [...this.#marked].find(({ marker }) => text.includes(marker)) ?? armed;
       if (armed?.statement.test(text) && this.#marked.delete(armed)) return armed;
@@ -39,15 +40,15 @@ export class BreakpointProxy extends FaultProxy {
     return {
       request: async (chunk, forward) => {
         const reached = reachedBy(chunk.toString("latin1"));
-        if (reached?.moment === "before") await reached.action({ cut, stall: () => stall(client) });
+        if (reached?.moment === "before") await reached.action({ cut, reset, stall: () => stall(client) });
         if (reached?.moment === "after") awaitsResponse = reached;
         forward(chunk);
-        if (reached?.moment === "during") await reached.action({ cut, stall: () => stall(client) });
+        if (reached?.moment === "during") await reached.action({ cut, reset, stall: () => stall(client) });
       },
       response: async (chunk, forward) => {
         const reached = awaitsResponse;
         awaitsResponse = undefined;
-        await reached?.action({ cut, stall: () => stall(server) });
+        await reached?.action({ cut, reset, stall: () => stall(server) });
         forward(chunk);
       },
     };

@@ -67,11 +67,6 @@ export class FaultProxy {
     for (const { cut } of this.#connections) cut();
   }
 
-  /** Ends the open connections with a TCP reset, as a machine does that no longer knows them. */
-  reset(): void {
-    for (const { client } of this.#connections) client.resetAndDestroy();
-  }
-
   /** Closes the open connections and refuses new connections. */
   close(): void {
     this.#listener.close();

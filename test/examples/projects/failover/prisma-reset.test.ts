@@ -17,7 +17,8 @@ test.skipIf(NO_POSTGRES)(
     const db = new PrismaClient({ adapter: new PrismaPg(database.options) });
     onTestFinished(() => db.$disconnect());
     await using shop = await join({ orders: postgres(db) }, { log: () => undefined, aborts: "return" });
-    const action = () => database.address.reset();
+    // A reset of the pool's idle connections too could cost the retry another attempt.
+    const action = (connection: { reset(): void }) => connection.reset();
     database.address.breakAt({ marker: "'tea'", statement: /select 'tea'/, moment: "before", action });
     const result = await shop.transaction(async (t) => (await t.join("orders")).$queryRaw`select 'tea' as item`, {
       deadlineMs: PATIENCE_MS,
