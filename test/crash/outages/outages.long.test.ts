@@ -92,7 +92,8 @@ function drawOutage(random: Random, setup: Setup): Outage {
     victims: random.pick(fault === "crash point" || fault === "no disk" ? victims.slice(0, 1) : victims),
     point: random.pick(points),
     killed: setup.valueBytes ? "never" : random.pick(["before", "after", "after", "never"]),
-    writes: setup.valueBytes ? 8000 : Math.min(4 * retained, retained + 4000),
+    // The heaps take up to 8,000 large writes to reach their steady size, and the growth is measured in the second half.
+    writes: setup.valueBytes ? 16_000 : Math.min(4 * retained, retained + 4000),
   };
 }
 
