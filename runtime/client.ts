@@ -3,6 +3,7 @@
 
 // First, since it refuses versions of Node that lack what the other modules use.
 import "./support/node-version.js";
+import { openSqlEngine } from "./addons/sql/engine.js";
 import type { ReturningOptions } from "./api/aborts.js";
 import type { Cluster, ReturningCluster } from "./api/cluster/cluster.js";
 import { OPEN_RULES, type OpenOptions } from "./api/cluster/open-options.js";
@@ -11,11 +12,10 @@ import { GROUP_RULES, type Group, type GroupOptions } from "./api/join-options.j
 import type { Log } from "./api/log.js";
 import type { NoStores, Stores } from "./api/participants.js";
 import type { EtcdUrl, ReturningStore, Store } from "./api/store.js";
+import { requireUnbundled } from "./cluster/refuse-bundles.js";
 import { guardLog } from "./diagnostics/warnings.js";
-import { requireUnbundled } from "./engines/cluster/refuse-bundles.js";
 import type { ClusterEngine } from "./engines/engine.js";
 import { connectRemote } from "./engines/remote/engine.js";
-import { openSqlEngine } from "./engines/sql/engine.js";
 import type { ParticipantOptions } from "./engines/with-participants.js";
 import { withParticipants } from "./engines/with-participants.js";
 import { isEtcd } from "./network/etcd/address.js";
@@ -30,6 +30,14 @@ import { requireFsync } from "./validation/permission-model.js";
 export type { NodeId, Outcome, ProtocolName, TxnId } from "../actors/transaction.js";
 // The one list of what the package exports.
 export type { Settings } from "../actors/waits/timeouts.js";
+// biome-ignore lint/performance/noBarrelFile: the package has one entry
+export { type MysqlPool, mysql } from "./addons/databases/mysql/index.js";
+export { pglite } from "./addons/databases/postgres/drivers/pglite.js";
+export { postgres } from "./addons/databases/postgres/index.js";
+export { type SqliteDatabase, type SqliteStatement, sqlite } from "./addons/databases/sqlite/index.js";
+export { customStorage } from "./addons/uploads/custom.js";
+export { disk } from "./addons/uploads/disk.js";
+export { s3 } from "./addons/uploads/s3.js";
 export type * from "./api/aborts.js";
 export type * from "./api/cluster/backups.js";
 export type * from "./api/cluster/ballots.js";
@@ -49,7 +57,6 @@ export type * from "./api/cluster/tracing.js";
 export type * from "./api/collections.js";
 export type { ConnectOptions } from "./api/connect-options.js";
 export type { ErrorClass, ErrorCode, ErrorKind } from "./api/error-codes.js";
-// biome-ignore lint/performance/noBarrelFile: the package has one entry
 export { AyesError, type Why } from "./api/errors.js";
 export type * from "./api/files.js";
 export type * from "./api/folders.js";
@@ -74,14 +81,7 @@ export {
   participantContract,
   type TestFunction,
 } from "./participants/contract/contract.js";
-export { type MysqlPool, mysql } from "./participants/mysql/index.js";
-export { pglite } from "./participants/postgres/drivers/pglite.js";
-export { postgres } from "./participants/postgres/index.js";
-export { type SqliteDatabase, type SqliteStatement, sqlite } from "./participants/sqlite/index.js";
 export { type AttachedCluster, attach } from "./transactions/attach.js";
-export { customStorage } from "./uploads/custom.js";
-export { disk } from "./uploads/disk.js";
-export { s3 } from "./uploads/s3.js";
 
 function forApplications(log: Log | undefined): StoreOptions {
   return { ordersWrites: true, log, dashboard: dashboardHandler };
@@ -108,7 +108,7 @@ export function open(given: OpenOptions | ReturningOptions<OpenOptions> = {}): P
 async function embed({ stores, ...options }: OpenOptions): Promise<EngineStore> {
   requireFsync("open()");
   requireUnbundled();
-  const cluster = await (await import("./engines/cluster/open.js")).openCluster(options);
+  const cluster = await (await import("./cluster/open.js")).openCluster(options);
   return clusterWith(cluster, stores, { isAlone: true, log: options.log });
 }
 
@@ -147,7 +147,7 @@ export function connect(url: string, given: ConnectOptions | ReturningOptions<Co
 
 /** Loaded when it is needed, like the engine. */
 async function toEtcd(url: string, options: ConnectOptions): Promise<EngineStore> {
-  const { openEtcdEngine } = await import("./engines/etcd/engine.js");
+  const { openEtcdEngine } = await import("./addons/etcd/engine.js");
   return new EngineStore(await openEtcdEngine(url, options), forApplications(options.log));
 }
 

@@ -1,5 +1,9 @@
 /** Opens etcd or a database by its URL, for commands. */
 
+import { type Layout, type LayoutProblem, layoutOf } from "./addons/databases/layout.js";
+import { databaseAt } from "./addons/databases/urls.js";
+import type { EtcdEngine } from "./addons/etcd/engine.js";
+import type { SqlEngine } from "./addons/sql/engine.js";
 import type { ReturningCluster } from "./api/cluster/cluster.js";
 import type { Key } from "./api/composite-keys.js";
 import type { ConnectOptions } from "./api/connect-options.js";
@@ -10,11 +14,7 @@ import { TIMED_OUT, within } from "./async/deadline.js";
 import type { SomeCalls } from "./engines/calls/engine.js";
 import { partialEngine } from "./engines/calls/engine.js";
 import type { Engine } from "./engines/engine.js";
-import type { EtcdEngine } from "./engines/etcd/engine.js";
-import type { SqlEngine } from "./engines/sql/engine.js";
-import { databaseAt } from "./engines/urls.js";
 import { isEtcd } from "./network/etcd/address.js";
-import { type Layout, type LayoutProblem, layoutOf } from "./participants/database/layout.js";
 import { reasonIn } from "./participants/error-causes.js";
 import { unavailable } from "./participants/error-labels.js";
 import { ClusterStore } from "./transactions/cluster-store.js";
@@ -33,9 +33,9 @@ type DatabaseOptions = { schema?: string | undefined; warn?(message: string): vo
 export async function openEngine(url: string, options: UrlOptions, isLazy = false): Promise<UrlEngine> {
   const { schema, warn, log: given, isReadOnly = false, ...certificates } = options;
   if (isEtcd(url))
-    return (await import("./engines/etcd/engine.js")).openEtcdEngine(url, { ...certificates, log: given }, isReadOnly);
+    return (await import("./addons/etcd/engine.js")).openEtcdEngine(url, { ...certificates, log: given }, isReadOnly);
   const { stores, end } = await databaseAt(url, schema);
-  const { openSqlEngine } = await import("./engines/sql/engine.js");
+  const { openSqlEngine } = await import("./addons/sql/engine.js");
   const log: Log = given ?? (({ event, says }) => (event === "store-schema" ? warn?.(says) : undefined));
   try {
     await checkOtherSchemas(layoutIn(stores), options);

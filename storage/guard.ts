@@ -26,7 +26,7 @@ import { handOver } from "./ownership.js";
 import { emptyDiskCache, flushFolder, replaceFile } from "./system.js";
 
 /**
- * The format of a node's store. Raised, together with the format of the data folder (`runtime/engines/cluster/data-folder/cluster-file.ts`), when an
+ * The format of a node's store. Raised, together with the format of the data folder (`runtime/cluster/data-folder/cluster-file.ts`), when an
  * older program could not read a newer store.
  */
 export const FORMAT = 4;

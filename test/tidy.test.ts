@@ -52,8 +52,8 @@ const SECRETS: Record<string, RegExp> = {
   msgpackr: /^(storage\/codec|runtime\/network\/frames)\.ts$/,
   "ajv/dist/2020.js": /^(runtime\/validation\/json-schema|test\/fuzz\/http-answers)\.ts$/,
   "fast-check": /^test\/(fuzz|differential)\//,
-  "@aws-sdk/client-s3": /^(runtime\/uploads\/s3\.ts$|test\/)/,
-  croner: /^runtime\/jobs\/schedule\.ts$/,
+  "@aws-sdk/client-s3": /^(runtime\/addons\/uploads\/s3\.ts$|test\/)/,
+  croner: /^runtime\/addons\/jobs\/schedule\.ts$/,
   ulid: /^runtime\/encoding\/ids\.ts$/,
   hono: /^runtime\/server\/http\//,
   "@hono/node-server": /^runtime\/server\/http\//,
@@ -124,7 +124,7 @@ const entries = new Set([
   "cli/dashboard/saved/main.tsx",
   "runtime/nodes/hosts/thread-entry.ts",
   "runtime/nodes/hosts/process-entry.ts",
-  "runtime/engines/cluster/examiner/examiner-entry.ts",
+  "runtime/cluster/examiner/examiner-entry.ts",
   "test/package/types/payloads.ts",
   "test/package/types/generic.ts",
   "test/package/types/defaults.ts",
@@ -147,7 +147,7 @@ const entries = new Set([
   "test/crash/folders/folder-kills.ts",
   "test/crash/participants/store-kills.ts",
   "test/crash/sagas/kills.ts",
-  "test/runtime/jobs/worker-program.ts",
+  "test/runtime/addons/jobs/worker-program.ts",
   "test/crash/matrix/write-matrix.ts",
   "test/documents/write.ts",
   "test/machines/advice/run.ts",
@@ -243,8 +243,8 @@ t.test("protocols do not import each other", async (t) => {
 });
 
 t.test("only the entry, the URLs and the list of adapters import a database adapter", async (t) => {
-  const adapterOf = (path: string) => /^runtime\/participants\/(postgres|mysql|sqlite)\//.exec(path)?.[1];
-  const allowed = /^(test\/|runtime\/(client|engines\/urls|participants\/built-in-adapters)\.ts$)/;
+  const adapterOf = (path: string) => /^runtime\/addons\/databases\/(postgres|mysql|sqlite)\//.exec(path)?.[1];
+  const allowed = /^(test\/|runtime\/(client|addons\/databases\/urls|participants\/built-in-adapters)\.ts$)/;
   const foreign = ({ path, imports }: Source) =>
     imports.filter((target) => ![undefined, adapterOf(path)].includes(adapterOf(resolve(path, target))));
   const others = sources.filter(({ path }) => !allowed.test(path));

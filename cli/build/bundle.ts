@@ -23,8 +23,8 @@ const PROGRAMS = [
   [
     "runtime/nodes/hosts/thread-entry.js",
     "runtime/nodes/hosts/process-entry.js",
-    "runtime/engines/cluster/examiner/examiner-entry.js",
-    "runtime/engines/cluster/data-folder/open-nodes-entry.js",
+    "runtime/cluster/examiner/examiner-entry.js",
+    "runtime/cluster/data-folder/open-nodes-entry.js",
   ],
   // Jest gets this form of the library. A bundle of its own would add 2 MB to the package.
   [SHELL, CLIENT, "cli/prove/bench/worker.js", "cli/prove/simulation/many-worker.js"],

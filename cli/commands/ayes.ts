@@ -3,7 +3,7 @@
 import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { Log } from "../../runtime/api/log.js";
-import { liveNoteIn } from "../../runtime/engines/cluster/data-folder/lock-note.js";
+import { liveNoteIn } from "../../runtime/cluster/data-folder/lock-note.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
 import { whyAway } from "../statements/families/status.js";
 import { shellWord } from "../statements/key-words.js";
@@ -116,7 +116,7 @@ async function banner(
 ): Promise<string[]> {
   const status = await cluster.status();
   const { accessWithoutTokens, canNameUsers } = await import("../../runtime/server/access/local-users.js");
-  const { requiresTokens } = await import("../../runtime/engines/cluster/data-folder/token-file.js");
+  const { requiresTokens } = await import("../../runtime/cluster/data-folder/token-file.js");
   const isOpen = !canNameUsers() && !requiresTokens(status.data);
   const port = taken ? ` (${DEFAULT_PORT} is in use)` : "";
   return [

@@ -9,7 +9,7 @@ import { harmless } from "../terminal/view.js";
 
 /** Resolves with the line that reports the file's size and digest. */
 export async function saveOutput(pieces: AsyncIterable<Uint8Array>, file: string, isJson = false): Promise<string> {
-  const { writeBackup } = await import("../../runtime/engines/cluster/maintenance/backup/backup-file.js");
+  const { writeBackup } = await import("../../runtime/cluster/maintenance/backup/backup-file.js");
   // The exit removes the draft, which a signal alone would leave behind.
   const forget = onStopSignal((code) => process.exit(code));
   try {

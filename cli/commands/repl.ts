@@ -1,8 +1,8 @@
 /** `ayes repl` opens a prompt on a running cluster. The prompt is a client, and is the same for nodes in threads and in processes. */
 
+import { isStoreUrl } from "../../runtime/addons/databases/urls.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { asAyesError, explain, sentences } from "../../runtime/api/errors.js";
-import { isStoreUrl } from "../../runtime/engines/urls.js";
 import type { UrlCluster } from "../../runtime/open-url.js";
 import { redactUrls } from "../../runtime/support/redaction.js";
 import { plural } from "../../runtime/support/text.js";

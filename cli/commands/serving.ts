@@ -2,7 +2,7 @@
 
 import { fileURLToPath } from "node:url";
 import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
-import type { History } from "../../runtime/engines/cluster/history/types.js";
+import type { History } from "../../runtime/cluster/history/types.js";
 import type { Entrance, ServeOptions, Serving } from "../../runtime/server/http/server.js";
 import type { LabDesk } from "../lab/lab-desk.js";
 import type { PlaygroundDesk } from "../lab/playground-desk.js";
@@ -38,7 +38,7 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
       import("../lab/playground-desk.js"),
       import("../statements/load-book.js"),
     ]);
-    (await import("../../runtime/engines/cluster/data-folder/lock-file.js")).noteUrl(folder, entrance.url);
+    (await import("../../runtime/cluster/data-folder/lock-file.js")).noteUrl(folder, entrance.url);
     withdraw = announceNested(folder);
     const made = new lab.LabDesk({ open });
     labs = made;

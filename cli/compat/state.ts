@@ -2,8 +2,8 @@
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { lockFolder, ownerOf } from "../../runtime/cluster/data-folder/lock-file.js";
 import { newId } from "../../runtime/encoding/ids.js";
-import { lockFolder, ownerOf } from "../../runtime/engines/cluster/data-folder/lock-file.js";
 import { messageOf, tryOr } from "../../runtime/support/thrown-values.js";
 import { linkOrCopy, removeFile, replaceFile } from "../../storage/system.js";
 import { Problem } from "../terminal/problem.js";

@@ -2,7 +2,7 @@
 
 import { isHiddenKey } from "../../actors/data/key-order.js";
 import type { LogRecord } from "../../actors/record.js";
-import { isUserKey, keyLabel } from "../../runtime/engines/cluster/tracing/trace-title.js";
+import { isUserKey, keyLabel } from "../../runtime/cluster/tracing/trace-title.js";
 import type { Row, RowNumber } from "./rows.js";
 import type { Wait } from "./waiting.js";
 

@@ -4,7 +4,7 @@ import type { Ask, Message } from "../../actors/message.js";
 import type { Event, Outgoing } from "../../actors/protocol.js";
 import type { Counted } from "../../actors/two-phase/variants/vote-count.js";
 import type { Held } from "../../runtime/api/cluster/stepping.js";
-import { type End, VoteCounter } from "../../runtime/engines/cluster/commit/vote-counter.js";
+import { type End, VoteCounter } from "../../runtime/cluster/commit/vote-counter.js";
 import type { Supervisor } from "../../runtime/nodes/supervisor/supervisor.js";
 import { PortTransport } from "../../runtime/nodes/transport/transport.js";
 import { CLIENT } from "../diagram/causality.js";

@@ -101,7 +101,7 @@ export class Playground {
   /** Resolves when every PREPARE is in flight. */
   static async start(protocol: PlaygroundProtocol, isRace = false): Promise<Playground> {
     const writes = isRace ? RACE : ALONE;
-    const { openCluster } = await import("../../runtime/engines/cluster/open.js");
+    const { openCluster } = await import("../../runtime/cluster/open.js");
     const { ClusterStore } = await import("../../runtime/transactions/cluster-store.js");
     const engine = await openCluster({
       temporary: true,

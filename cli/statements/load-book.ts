@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import type { Status } from "../../runtime/api/cluster/status.js";
-import { RollingFile } from "../../runtime/engines/cluster/data-folder/rolling-file.js";
+import { RollingFile } from "../../runtime/cluster/data-folder/rolling-file.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
 import type { Counted } from "./rates.js";
 

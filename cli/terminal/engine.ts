@@ -2,13 +2,13 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { isStoreUrl } from "../../runtime/addons/databases/urls.js";
 import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { OPEN_RULES, type OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Task, Verification } from "../../runtime/api/cluster/repair.js";
 import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
+import { liveNoteIn } from "../../runtime/cluster/data-folder/lock-note.js";
 import { printable } from "../../runtime/diagnostics/warnings.js";
-import { liveNoteIn } from "../../runtime/engines/cluster/data-folder/lock-note.js";
-import { isStoreUrl } from "../../runtime/engines/urls.js";
 import type { UrlEngine, UrlOptions } from "../../runtime/open-url.js";
 import type { EngineStore } from "../../runtime/transactions/store.js";
 import { certificateIn, credentialsFor } from "./credentials.js";
@@ -70,7 +70,7 @@ export async function withStore<T>(url: string, use: UseStore<T>, creation: Crea
 
 /** Verifies a data folder that is not in use. */
 export async function verifyFolder(folder: string, task: Task): Promise<Verification> {
-  return (await import("../../runtime/engines/cluster/maintenance/verify.js")).verifyFolder(folder, task);
+  return (await import("../../runtime/cluster/maintenance/verify.js")).verifyFolder(folder, task);
 }
 
 /** What a folder needs to be opened, if its decisions are in a register. */
@@ -102,7 +102,7 @@ export async function withBackupSource<T>(
   flags: RegisterFlags,
 ): Promise<T> {
   if (place !== undefined && !isUrl(place) && existsSync(join(place, "node.json"))) {
-    const { salvage } = await import("../../runtime/engines/cluster/maintenance/backup/salvage.js");
+    const { salvage } = await import("../../runtime/cluster/maintenance/backup/salvage.js");
     const task: Task = { what: "backup", done: 0, of: 0 };
     return use({ backup: () => salvage(place, task, printWarning), task: async () => task });
   }
@@ -129,7 +129,7 @@ async function openFolder(
   call?: string,
 ): Promise<ReturningCluster> {
   requireSchemaFits(folder);
-  const { requireCluster } = await import("../../runtime/engines/cluster/maintenance/folder-checks.js");
+  const { requireCluster } = await import("../../runtime/cluster/maintenance/folder-checks.js");
   requireCluster(folder);
   // The folder does not record its server's retention, and the default could be shorter.
   const keepAll = { retain: Number.MAX_SAFE_INTEGER, retainChanges: Number.MAX_SAFE_INTEGER };

@@ -7,7 +7,7 @@
 import { mkdirSync, readdirSync, symlinkSync, unlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve, sep } from "node:path";
-import { liveNoteIn } from "../../runtime/engines/cluster/data-folder/lock-note.js";
+import { liveNoteIn } from "../../runtime/cluster/data-folder/lock-note.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
 
 function linkFolder(): string {

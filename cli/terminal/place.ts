@@ -1,9 +1,9 @@
 /** Finds the URL of the cluster that a command talks to. */
 
 import { readdirSync, statSync } from "node:fs";
+import { isStoreUrl } from "../../runtime/addons/databases/urls.js";
 import { AyesError } from "../../runtime/api/errors.js";
-import { liveNoteIn } from "../../runtime/engines/cluster/data-folder/lock-note.js";
-import { isStoreUrl } from "../../runtime/engines/urls.js";
+import { liveNoteIn } from "../../runtime/cluster/data-folder/lock-note.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
 import { nestedFolders } from "./nested-servers.js";
 import { Problem } from "./problem.js";

@@ -1,6 +1,6 @@
 /** The PostgreSQL schema that a command uses: from its flag, the environment or a file. */
 
-import { isPostgresUrl } from "../../runtime/engines/urls.js";
+import { isPostgresUrl } from "../../runtime/addons/databases/urls.js";
 import type { Command } from "./command.js";
 import { Problem } from "./problem.js";
 import { clientSetting } from "./settings-file.js";

@@ -5,6 +5,10 @@
  */
 
 import type { ProtocolName } from "../../actors/transaction.js";
+import type { AttachedFolder } from "../addons/folders/attached-folder.js";
+import type { FolderDraft } from "../addons/folders/draft.js";
+import type { FolderStagings } from "../addons/folders/staging.js";
+import type { JobChange, JobStore, KeyAccess } from "../addons/jobs/job-store.js";
 import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type { Constraining } from "../api/cluster/constraints.js";
 import type { Turns } from "../api/cluster/turns.js";
@@ -18,12 +22,8 @@ import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { ReturningStore } from "../api/store.js";
 import type { ChangesPage, ChangesQuery } from "../api/watches.js";
 import type { Outages } from "../diagnostics/outages.js";
-import type { JobChange, JobStore, KeyAccess } from "../jobs/job-store.js";
 import type { Branches } from "../participants/branches.js";
 import type { Coordinator } from "../participants/coordinator.js";
-import type { AttachedFolder } from "../participants/folder/attached-folder.js";
-import type { FolderDraft } from "../participants/folder/draft.js";
-import type { FolderStagings } from "../participants/folder/staging.js";
 import type { Voter } from "../participants/two-phase-commit.js";
 import type { ContentOf } from "../validation/file-operations.js";
 import type { CheckedTransaction } from "../validation/transactions.js";

@@ -3,8 +3,8 @@
 import { AyesError, asAyesError, because, reasonOf, type Why } from "../api/errors.js";
 import { compact } from "../support/defined-properties.js";
 import { ADAPTERS } from "./built-in-adapters.js";
-import type { KeptWrites } from "./database/branch.js";
 import { factsOf, named, namedError, unavailable, withinText } from "./error-labels.js";
+import type { KeptWrites } from "./sql-branch/branch.js";
 
 export function noResponse(label: string, waitedMs: number): AyesError {
   return new AyesError("store-away", `${label} did not respond ${withinText(waitedMs)}`);

@@ -1,5 +1,6 @@
 /** The branches of one attempt of a transaction function: it begins them, and hands them to a commit or rolls them back. */
 
+import { type KeyBranch, keyBranchOf, tablesOf } from "../addons/databases/adapter.js";
 import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError, reasonOf, type Why } from "../api/errors.js";
 import type {
@@ -16,14 +17,13 @@ import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
 import type { Coordinator } from "./coordinator.js";
-import { type KeyBranch, keyBranchOf, tablesOf } from "./database/adapter.js";
-import { AdapterBranch } from "./database/branch.js";
-import type { Gate } from "./database/statement-gate.js";
 import { namedError, withTotalWait } from "./error-labels.js";
 import { keepAliveWhileStopped } from "./keep-alive.js";
 import { LastResource } from "./last-resource.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./member.js";
+import { AdapterBranch } from "./sql-branch/branch.js";
+import type { Gate } from "./sql-branch/statement-gate.js";
 import type { Voter } from "./two-phase-commit.js";
 import { endAll, TwoPhaseCommit } from "./two-phase-commit.js";
 import type { WriteKeysIn } from "./voter.js";

@@ -1,8 +1,8 @@
 /** The list of the database adapters, for code that is not about one database. A new adapter adds itself here. */
 
+import { POOL_CLOSED as MYSQL_POOL_CLOSED } from "../addons/databases/mysql/errors.js";
+import { POOL_CLOSED as POSTGRES_POOL_CLOSED } from "../addons/databases/postgres/errors.js";
 import { AyesError } from "../api/errors.js";
-import { POOL_CLOSED as MYSQL_POOL_CLOSED } from "./mysql/errors.js";
-import { POOL_CLOSED as POSTGRES_POOL_CLOSED } from "./postgres/errors.js";
 
 export const ADAPTERS = {
   /** These three texts are parts of error messages. */

@@ -17,7 +17,7 @@ import { ageOf, newId, newUnusedId } from "../encoding/ids.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf } from "../support/thrown-values.js";
 import { ADAPTERS } from "./built-in-adapters.js";
-import { clusterAt, OLDEST_S } from "./database/decision-rows.js";
+import { clusterAt, OLDEST_S } from "./decision-rows.js";
 import { named, unavailable, withinText } from "./error-labels.js";
 import { Member } from "./member.js";
 import { PoolAdmission } from "./pool-admission.js";

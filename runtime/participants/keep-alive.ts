@@ -3,7 +3,7 @@
  * count the transfer of a file, so the branches send heartbeats for as long as its clock stands still.
  */
 
-import { AdapterBranch } from "./database/branch.js";
+import { AdapterBranch } from "./sql-branch/branch.js";
 
 /** The shortest timeout of MySQL and MariaDB is a second. */
 const HEARTBEAT_MS = 250;

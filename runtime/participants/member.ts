@@ -1,5 +1,7 @@
 /** The stores of a program, and what each does in transactions: one that can promise promises, any other one decides. */
 
+import type { DecidingAdapter } from "../addons/databases/adapter.js";
+import { layoutOf } from "../addons/databases/layout.js";
 import { AyesError, asAyesError, sentences } from "../api/errors.js";
 import type { Log, LogEntry } from "../api/log.js";
 import type { CustomParticipant, Decider, Finding, Stores } from "../api/participants.js";
@@ -11,9 +13,7 @@ import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { checkName } from "../validation/names.js";
 import { ADAPTERS } from "./built-in-adapters.js";
-import type { DecidingAdapter } from "./database/adapter.js";
-import { MissingTable } from "./database/decision-rows.js";
-import { layoutOf } from "./database/layout.js";
+import { MissingTable } from "./decision-rows.js";
 import { factsOf, named, namedError } from "./error-labels.js";
 
 const CHECK_SETTINGS = "check its connection settings, credentials and permissions";

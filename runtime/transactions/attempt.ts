@@ -5,6 +5,7 @@
  */
 
 import { isHiddenKey, isWithin } from "../../actors/data/key-order.js";
+import { JobDraft } from "../addons/jobs/job-draft.js";
 import type { AnyCollection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError, asAyesError, because, reasonOf, type Why } from "../api/errors.js";
 import type { TransactionFiles } from "../api/files.js";
@@ -29,8 +30,7 @@ import { facadeOf, handled } from "../async/handled-promises.js";
 import { shownKey, shownSubject } from "../encoding/user-keys.js";
 import { copyOf } from "../encoding/values.js";
 import { flawOf } from "../engines/retries.js";
-import { JobDraft } from "../jobs/job-draft.js";
-import { refusing } from "../participants/database/statement-gate.js";
+import { refusing } from "../participants/sql-branch/statement-gate.js";
 import { copying, copyOfArgument } from "../support/copied-arguments.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";

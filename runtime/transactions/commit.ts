@@ -1,10 +1,10 @@
 /** Commits an attempt of a transaction function: chooses the commit path by what the function has enlisted. */
 
+import { commitWithFolders } from "../addons/folders/folders-only.js";
 import type { Operation, Result } from "../api/operations.js";
 import { commitDecidedForCluster } from "../engines/commit/database-decides-for-cluster.js";
 import { commitDecidedByEngine } from "../engines/commit/engine-decides.js";
 import type { AttemptKeys } from "../engines/commit/engine-part.js";
-import { commitWithFolders } from "../engines/commit/folders-only.js";
 import type { Engine, FolderPart } from "../engines/engine.js";
 import { persist } from "../engines/retries.js";
 import type { Ended } from "../participants/two-phase-commit.js";

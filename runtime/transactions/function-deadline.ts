@@ -1,7 +1,7 @@
 /** Counts the time that a transaction function has left. Transfers of files stop the clock. */
 
+import type { Moving } from "../addons/folders/staging.js";
 import type { LimitedTraffic } from "../encoding/file-sources.js";
-import type { Moving } from "../participants/folder/staging.js";
 
 /** The least that a transfer has to move in each such time to count as one, as for bodies over HTTP. */
 const FLOW_BYTES = 64 * 1024;

@@ -1,12 +1,12 @@
 /** Runs a transaction function at most once for each idempotency key. `engines/idempotency.ts` defines the record. */
 
+import { settledResult } from "../addons/jobs/job-draft.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { ReadResult } from "../api/reads.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { madeAt } from "../encoding/ids.js";
 import { type FunctionCall, functionRecord, headerKeyIn, idReused, RETENTION_MS } from "../engines/idempotency.js";
-import { settledResult } from "../jobs/job-draft.js";
 import { describe } from "../support/json-shape.js";
 import { requireRecord } from "../validation/options.js";
 import { checkId } from "../validation/transactions.js";

@@ -1,12 +1,12 @@
 /** Writes the jobs of an attempt whose function has returned, and shows the attempt to the job store. */
 
+import { pendingTxn } from "../addons/jobs/commits/pending-commits.js";
+import type { JobSink } from "../addons/jobs/job-draft.js";
+import type { JobTransaction } from "../addons/jobs/job-store.js";
 import { LIMITS } from "../api/limits.js";
 import type { KeyOperation } from "../api/store.js";
 import { currentScope } from "../async/nesting.js";
 import type { Engine } from "../engines/engine.js";
-import { pendingTxn } from "../jobs/commits/pending-commits.js";
-import type { JobSink } from "../jobs/job-draft.js";
-import type { JobTransaction } from "../jobs/job-store.js";
 import type { Branches } from "../participants/branches.js";
 import { tryOr } from "../support/thrown-values.js";
 import { checkOperations } from "../validation/transactions.js";

@@ -1,13 +1,13 @@
 /** The metrics of an engine without a cluster. The counters are those of this process, and the gauges are read from the engine. */
 
+import type { Jobs } from "../addons/jobs/jobs.js";
+import { queueMetrics } from "../addons/jobs/metrics.js";
 import { SingleFlight } from "../async/single-flight.js";
 import type { Metric } from "../diagnostics/prometheus.js";
 import { format, scrape } from "../diagnostics/scrape.js";
 import { Tally } from "../diagnostics/transaction-counts.js";
 import { DOUBT_METRICS, TRANSACTION_METRICS } from "../diagnostics/transaction-metrics.js";
 import type { Engine } from "../engines/engine.js";
-import type { Jobs } from "../jobs/jobs.js";
-import { queueMetrics } from "../jobs/metrics.js";
 import { STORE_METRICS } from "../participants/recovery/metrics.js";
 import { VERSION } from "../support/version.js";
 

@@ -1,9 +1,9 @@
 /** The rules for calls that a running transaction function makes through its own store instead of `t`. */
 
+import type { JobSink } from "../addons/jobs/job-draft.js";
 import { AyesError } from "../api/errors.js";
 import type { ReadOptions } from "../api/reads.js";
 import { currentScope, Scope } from "../async/nesting.js";
-import type { JobSink } from "../jobs/job-draft.js";
 import type { Attempt } from "./attempt.js";
 
 /** Each store has its own `jobs`, so they identify it. */

@@ -1,23 +1,16 @@
 /** Implements `Queue`: checks the arguments of each call, and passes it to the job store, the workers or the schedules. */
 
-import type { Schema } from "../api/collections.js";
-import type { JobCounts, JobInfo, JobWorker, ScheduleInfo, SendManyOptions, SendOptions } from "../api/jobs.js";
-import type { Drained, Queue, ResultOf } from "../api/queues.js";
-import type { NotifyOptions } from "../api/sagas.js";
-import type { ReturningStore } from "../api/store.js";
-import type { FunctionResult } from "../api/transactions.js";
-import { requireOutside } from "../async/nesting.js";
-import { withoutTags } from "../encoding/payloads.js";
-import { BulkRun } from "../jobs/bulk-actions.js";
-import { infosOf } from "../jobs/inspection.js";
-import type { Jobs } from "../jobs/jobs.js";
-import { isPaused, pause, resume } from "../jobs/pausing.js";
-import { DAY_MS, DEFAULT_RESULT_MS } from "../jobs/policy.js";
-import { eventJob } from "../jobs/sagas/layout.js";
-import { checkEvent } from "../jobs/sagas/validation.js";
-import { readSchedules } from "../jobs/schedule-keys.js";
-import { listJobs } from "../jobs/selection/listing.js";
-import type { BulkAction } from "../jobs/selection/summary.js";
+import { isSynchronous } from "../addons/databases/application-transaction.js";
+import { BulkRun } from "../addons/jobs/bulk-actions.js";
+import { infosOf } from "../addons/jobs/inspection.js";
+import type { Jobs } from "../addons/jobs/jobs.js";
+import { isPaused, pause, resume } from "../addons/jobs/pausing.js";
+import { DAY_MS, DEFAULT_RESULT_MS } from "../addons/jobs/policy.js";
+import { eventJob } from "../addons/jobs/sagas/layout.js";
+import { checkEvent } from "../addons/jobs/sagas/validation.js";
+import { readSchedules } from "../addons/jobs/schedule-keys.js";
+import { listJobs } from "../addons/jobs/selection/listing.js";
+import type { BulkAction } from "../addons/jobs/selection/summary.js";
 import {
   checkDrain,
   checkJobId,
@@ -28,8 +21,15 @@ import {
   checkWork,
   requireNoOptions,
   requireValidData,
-} from "../jobs/validation.js";
-import { isSynchronous } from "../participants/database/application-transaction.js";
+} from "../addons/jobs/validation.js";
+import type { Schema } from "../api/collections.js";
+import type { JobCounts, JobInfo, JobWorker, ScheduleInfo, SendManyOptions, SendOptions } from "../api/jobs.js";
+import type { Drained, Queue, ResultOf } from "../api/queues.js";
+import type { NotifyOptions } from "../api/sagas.js";
+import type { ReturningStore } from "../api/store.js";
+import type { FunctionResult } from "../api/transactions.js";
+import { requireOutside } from "../async/nesting.js";
+import { withoutTags } from "../encoding/payloads.js";
 import { checkMs } from "../validation/numbers.js";
 import { requireRecord } from "../validation/options.js";
 import { checkSchema } from "../validation/schemas.js";
@@ -184,7 +184,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
     const request = checkSchedule(this.name, pattern, options);
     await requireValidData(this, withoutTags(request.data));
     // The cron library is loaded when it is needed.
-    const { schedule } = await import("../jobs/schedule.js");
+    const { schedule } = await import("../addons/jobs/schedule.js");
     return this.#jobs.keys.transaction((t) => schedule(t, request));
   }
 
@@ -197,7 +197,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
 
   async unschedule(options?: unknown): Promise<FunctionResult<boolean>> {
     const which = checkScheduleName(this.name, options);
-    const { unschedule } = await import("../jobs/schedule.js");
+    const { unschedule } = await import("../addons/jobs/schedule.js");
     return this.#jobs.keys.transaction((t) => unschedule(t, which));
   }
 }

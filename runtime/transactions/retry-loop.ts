@@ -4,6 +4,8 @@
  */
 
 import { setImmediate } from "node:timers/promises";
+import { FolderStagings } from "../addons/folders/staging.js";
+import type { JobSink } from "../addons/jobs/job-draft.js";
 import { AyesError, type Why } from "../api/errors.js";
 import type { Key } from "../api/operations.js";
 import type { Snapshot, SnapshotQuery } from "../api/reads.js";
@@ -15,9 +17,7 @@ import type { Tally } from "../diagnostics/transaction-counts.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Engine } from "../engines/engine.js";
 import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
-import type { JobSink } from "../jobs/job-draft.js";
 import { Branches } from "../participants/branches.js";
-import { FolderStagings } from "../participants/folder/staging.js";
 import type { Ended } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";

@@ -1,18 +1,18 @@
 /** Implements `send`, `trySend` and `sendMany`: checks all jobs, and then writes them in a commit of their own or in the application's transaction. */
 
 import { setImmediate } from "node:timers/promises";
+import { isSynchronous } from "../addons/databases/application-transaction.js";
+import { draftOf } from "../addons/jobs/job-draft.js";
+import type { NewJob } from "../addons/jobs/job-store.js";
+import type { Jobs } from "../addons/jobs/jobs.js";
+import { startSend } from "../addons/jobs/observability/spans.js";
+import { checkNewJob, type NamedQueue, namedQueue, requireValidData } from "../addons/jobs/validation.js";
 import { AyesError } from "../api/errors.js";
 import type { SendManyOptions, SendOptions } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
 import type { FunctionResult } from "../api/transactions.js";
 import { handled } from "../async/handled-promises.js";
 import { requireOutside } from "../async/nesting.js";
-import { draftOf } from "../jobs/job-draft.js";
-import type { NewJob } from "../jobs/job-store.js";
-import type { Jobs } from "../jobs/jobs.js";
-import { startSend } from "../jobs/observability/spans.js";
-import { checkNewJob, type NamedQueue, namedQueue, requireValidData } from "../jobs/validation.js";
-import { isSynchronous } from "../participants/database/application-transaction.js";
 import { grouped, inUnits } from "../support/text.js";
 import { mustBe } from "../validation/expectations.js";
 import { requireObject } from "../validation/transactions.js";

@@ -1,6 +1,10 @@
 /** Implements `Store` on any engine: reads, writes, transaction functions, collections, watches and jobs. */
 
 import { fingerprint } from "../../actors/data/hash.js";
+import { releasingJobs } from "../addons/jobs/commits/removed-databases.js";
+import { Jobs } from "../addons/jobs/jobs.js";
+import type { AttemptMeter } from "../addons/jobs/observability/attempt-meter.js";
+import { checkClose } from "../addons/jobs/validation.js";
 import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type { Collection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
@@ -49,10 +53,6 @@ import { BatchingEngine } from "../engines/batches/batching-engine.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { missingCapability } from "../engines/engine.js";
 import { type FunctionCall, headerKeyIn } from "../engines/idempotency.js";
-import { releasingJobs } from "../jobs/commits/removed-databases.js";
-import { Jobs } from "../jobs/jobs.js";
-import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
-import { checkClose } from "../jobs/validation.js";
 import { compact } from "../support/defined-properties.js";
 import { checkKey } from "../validation/keys.js";
 import { requireRecord } from "../validation/options.js";

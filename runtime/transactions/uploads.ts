@@ -1,6 +1,16 @@
 /** Implements `Uploads`: checks the arguments of each call, and adds its change to the transaction that the caller has named. */
 
 import { randomBytes } from "node:crypto";
+import { isSynchronous } from "../addons/databases/application-transaction.js";
+import type { JobDraft } from "../addons/jobs/job-draft.js";
+import type { Jobs } from "../addons/jobs/jobs.js";
+import { DAY_MS } from "../addons/jobs/policy.js";
+import { checkDuration } from "../addons/jobs/validation.js";
+import { commitChanges, Deletions, deletionIn, queueOf, type Send } from "../addons/uploads/deletions.js";
+import { Keeping } from "../addons/uploads/keeping.js";
+import { Provisional } from "../addons/uploads/provisional.js";
+import { Storage, storageFailure } from "../addons/uploads/storage.js";
+import { Sweeper } from "../addons/uploads/sweeper.js";
 import { AyesError } from "../api/errors.js";
 import type { FileSource } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
@@ -11,17 +21,7 @@ import { handled } from "../async/handled-promises.js";
 import { isInside } from "../async/nesting.js";
 import { Source } from "../encoding/source.js";
 import type { Engine } from "../engines/engine.js";
-import type { JobDraft } from "../jobs/job-draft.js";
-import type { Jobs } from "../jobs/jobs.js";
-import { DAY_MS } from "../jobs/policy.js";
-import { checkDuration } from "../jobs/validation.js";
-import { isSynchronous } from "../participants/database/application-transaction.js";
 import { tryOr } from "../support/thrown-values.js";
-import { commitChanges, Deletions, deletionIn, queueOf, type Send } from "../uploads/deletions.js";
-import { Keeping } from "../uploads/keeping.js";
-import { Provisional } from "../uploads/provisional.js";
-import { Storage, storageFailure } from "../uploads/storage.js";
-import { Sweeper } from "../uploads/sweeper.js";
 import { mustBe } from "../validation/expectations.js";
 import { checkType } from "../validation/file-operations.js";
 import { checkInteger, checkMs } from "../validation/numbers.js";

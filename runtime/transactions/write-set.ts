@@ -12,7 +12,7 @@ import type { Check, Key, Operation, Value } from "../api/operations.js";
 import type { ScanPage } from "../api/reads.js";
 import { shownEntry, shownKey } from "../encoding/user-keys.js";
 import { copyOf, decodeValue, Encoded, encodeValue } from "../encoding/values.js";
-import type { OnRollback } from "../participants/database/undo-log.js";
+import type { OnRollback } from "../participants/sql-branch/undo-log.js";
 import { compact } from "../support/defined-properties.js";
 import { hasField, isFileOperation } from "../validation/file-operations.js";
 import { checkKey } from "../validation/keys.js";

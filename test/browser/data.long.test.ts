@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { type ReturningStore, sqlite } from "../../runtime/client.js";
 import { Shell } from "../cli/shell.js";
 import { connect, join, open } from "../fixture.js";
-import "../runtime/jobs/warnings.js";
+import "../runtime/addons/jobs/warnings.js";
 import { takesAll } from "../sample.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { KINDS, type Kind, SKIP, startSqlServer } from "../servers/sql-servers.js";

@@ -3,7 +3,7 @@
 import { sqlite } from "../../runtime/client.js";
 import { join } from "../fixture.js";
 import { t } from "../tap.js";
-import "../runtime/jobs/warnings.js";
+import "../runtime/addons/jobs/warnings.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { browserFor, Visit } from "./browser.js";

@@ -3,7 +3,7 @@
 import { until } from "../../cli/terminal/polling.js";
 import type { ReturningStore } from "../../runtime/client.js";
 import { connect } from "../fixture.js";
-import { Scene } from "../runtime/uploads/scene.js";
+import { Scene } from "../runtime/addons/uploads/scene.js";
 import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import { HOSTILE } from "./data-view.js";

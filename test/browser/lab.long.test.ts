@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
 import type { Doubt } from "../../runtime/api/in-doubt.js";
-import { unplug } from "../runtime/engines/cluster/maintenance/damaged-cluster.js";
+import { unplug } from "../runtime/cluster/maintenance/damaged-cluster.js";
 import { t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { PICTURES, takePicture } from "./pictures.js";

@@ -1,11 +1,11 @@
 /** The dashboard of an application on `join`, behind its login: the first page, keys, and the read-only mode. */
 
 import { hostname } from "node:os";
+import type { QueueOverview } from "../../runtime/addons/jobs/overview.js";
 import { type DashboardHandler, sqlite } from "../../runtime/client.js";
-import type { QueueOverview } from "../../runtime/jobs/overview.js";
 import { join, open } from "../fixture.js";
 import { t } from "../tap.js";
-import "../runtime/jobs/warnings.js";
+import "../runtime/addons/jobs/warnings.js";
 import { DECLINED, fillShop } from "../runtime/server/http/dashboard/shop.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
 import { temporaryFolder } from "../storage/folder.js";

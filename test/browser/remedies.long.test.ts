@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
-import { TraceFile } from "../../runtime/engines/cluster/tracing/trace-file.js";
+import { TraceFile } from "../../runtime/cluster/tracing/trace-file.js";
 import { t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { Stage } from "./stage.js";

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Job, ReturningStore } from "../../runtime/client.js";
 import { Shell } from "../cli/shell.js";
 import { join } from "../fixture.js";
-import { byOldRules } from "../runtime/jobs/sagas/old-rules.js";
+import { byOldRules } from "../runtime/addons/jobs/sagas/old-rules.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { contains, type Test, t } from "../tap.js";

@@ -1,7 +1,7 @@
 /** Starts the application of a configuration, together with a second instance of Ayes that observes the keys and competes for them. */
 
+import { layoutOf } from "../../runtime/addons/databases/layout.js";
 import type { ReturningStore, Stores } from "../../runtime/client.js";
-import { layoutOf } from "../../runtime/participants/database/layout.js";
 import { defaultDeadlines, serve } from "../fixture.js";
 import { PgBouncerServer } from "../servers/pgbouncer-server.js";
 import type { PostgresServer } from "../servers/postgres-server.js";

@@ -1,7 +1,7 @@
 /** Calls the function of a scenario from the handler of a real job, and reports what has become of that job. */
 
 import { until } from "../../cli/terminal/polling.js";
-import { jobsOf } from "../../runtime/jobs/inspection.js";
+import { jobsOf } from "../../runtime/addons/jobs/inspection.js";
 import type { Application } from "./application.js";
 import { type Play, requireCommitted } from "./play.js";
 import { namesOf, type Scenario, touchesOf } from "./scenarios.js";

@@ -1,6 +1,6 @@
 /** The ORMs whose transactions Ayes takes only in the option `transaction`. Their store is a plain pool of the driver. */
 
-import { call, prisma8Plan } from "../../runtime/participants/database/library-objects.js";
+import { call, prisma8Plan } from "../../runtime/addons/databases/library-objects.js";
 import { takesAll } from "../sample.js";
 import { type Client, type ClientOptions, load, withTransact } from "./client.js";
 import type { Database } from "./configurations.js";

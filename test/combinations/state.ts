@@ -1,8 +1,8 @@
 /** Writes the initial state of the scenarios and reads their final state, both without the pools of the application. */
 
 import { until } from "../../cli/terminal/polling.js";
+import { jobOf, jobsOf } from "../../runtime/addons/jobs/inspection.js";
 import type { Store } from "../../runtime/client.js";
-import { jobOf, jobsOf } from "../../runtime/jobs/inspection.js";
 import type { Application } from "./application.js";
 import { sidesOf } from "./configurations.js";
 import { initialState, type Keys, type State } from "./model.js";

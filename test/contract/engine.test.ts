@@ -1,18 +1,18 @@
 /** The contract of `Engine`, for all engines. `store.test.ts` tests what is built on it, through the package's entry. */
 
 import { poll } from "../../cli/terminal/polling.js";
+import { openEtcdEngine } from "../../runtime/addons/etcd/engine.js";
+import { openSqlEngine } from "../../runtime/addons/sql/engine.js";
 import type { Value } from "../../runtime/api/operations.js";
 import type { KeyOperation } from "../../runtime/api/store.js";
-import { openCluster } from "../../runtime/engines/cluster/open.js";
+import { openCluster } from "../../runtime/cluster/open.js";
 import type { Capabilities, ClusterEngine, Engine } from "../../runtime/engines/engine.js";
-import { openEtcdEngine } from "../../runtime/engines/etcd/engine.js";
 import { connectRemote } from "../../runtime/engines/remote/engine.js";
-import { openSqlEngine } from "../../runtime/engines/sql/engine.js";
 import { EngineStore } from "../../runtime/transactions/store.js";
 import { open, serve } from "../fixture.js";
 import { timeLimit } from "../limits.js";
-import { exportOf } from "../runtime/engines/cluster/expiry/dates.js";
-import { DATABASES } from "../runtime/jobs/joined.js";
+import { DATABASES } from "../runtime/addons/jobs/joined.js";
+import { exportOf } from "../runtime/cluster/expiry/dates.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { type Test, t } from "../tap.js";
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ReturningStore } from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
 import { timeLimit } from "../limits.js";
-import type { Tried } from "../runtime/jobs/shops.js";
+import type { Tried } from "../runtime/addons/jobs/shops.js";
 
 const HOUR_MS = 3_600_000;
 

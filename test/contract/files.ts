@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import type { Operation, ReturningStore } from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
-import type { Tried } from "../runtime/jobs/shops.js";
+import type { Tried } from "../runtime/addons/jobs/shops.js";
 
 export const MIB: number = 1024 * 1024;
 const COMMITTED = { outcome: "committed" };

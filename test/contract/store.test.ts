@@ -1,7 +1,7 @@
 /** Runs the contract of `Store` in every engine and database. */
 
-import { DATABASES } from "../runtime/jobs/joined.js";
-import { everywhere } from "../runtime/jobs/shops.js";
+import { DATABASES } from "../runtime/addons/jobs/joined.js";
+import { everywhere } from "../runtime/addons/jobs/shops.js";
 import { t } from "../tap.js";
 import { storeContract } from "./store.js";
 

@@ -3,7 +3,7 @@
 import type { AyesError, Check, Result, StagedContent, Transaction } from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
 import { timeLimit } from "../limits.js";
-import type { Tried } from "../runtime/jobs/shops.js";
+import type { Tried } from "../runtime/addons/jobs/shops.js";
 import { cancelledCalls } from "./cancelled-calls.js";
 import { EXPIRY_RULES } from "./expiries.js";
 import { FILE_RULES } from "./files.js";

@@ -1,7 +1,7 @@
 /** Opens the targets of all parts, with the databases and the etcd that this computer has. */
 
-import { DATABASES } from "../runtime/jobs/joined.js";
-import { inDatabase, inEtcd, type Shop } from "../runtime/jobs/shops.js";
+import { DATABASES } from "../runtime/addons/jobs/joined.js";
+import { inDatabase, inEtcd, type Shop } from "../runtime/addons/jobs/shops.js";
 import { NO_ETCD } from "../servers/etcd-server.js";
 import { openParts } from "./parts.js";
 import type { Part } from "./search.js";

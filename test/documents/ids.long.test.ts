@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { join as joinPath } from "node:path";
 import { SETTINGS } from "../../actors/waits/timeouts.js";
 import { until } from "../../cli/terminal/polling.js";
+import { endOfLease, revokeLease } from "../../runtime/addons/etcd/leases.js";
 import {
   AyesError,
   type Check,
@@ -13,7 +14,6 @@ import {
   sqlite,
 } from "../../runtime/client.js";
 import { idAt } from "../../runtime/encoding/ids.js";
-import { endOfLease, revokeLease } from "../../runtime/engines/etcd/leases.js";
 import { RETENTION_MS } from "../../runtime/engines/idempotency.js";
 import { connect, GENEROUS, join, open, serve } from "../fixture.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";

@@ -3,8 +3,8 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { inCluster } from "../runtime/jobs/shops.js";
-import "../runtime/jobs/warnings.js";
+import { inCluster } from "../runtime/addons/jobs/shops.js";
+import "../runtime/addons/jobs/warnings.js";
 import { t } from "../tap.js";
 import { ROOT, textOf } from "./pages.js";
 

@@ -1,6 +1,6 @@
 /** The SQL on the page about the schema runs, and the page names the tables and columns that exist. */
 
-import { startDatabases } from "../runtime/participants/postgres/layout/databases.js";
+import { startDatabases } from "../runtime/addons/databases/postgres/layout/databases.js";
 import { NO_POSTGRES } from "../servers/postgres-server.js";
 import { t } from "../tap.js";
 import { textOf } from "./pages.js";

@@ -54,20 +54,20 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     "time for the rest of a frame",
   ],
   "test/runtime/engines/remote/link.long.test.ts": ["concurrent calls per connected client"],
-  "test/runtime/engines/cluster/reads/many-watches.long.test.ts": ["watches"],
-  "test/runtime/engines/cluster/routing/overload.long.test.ts": [
+  "test/runtime/cluster/reads/many-watches.long.test.ts": ["watches"],
+  "test/runtime/cluster/routing/overload.long.test.ts": [
     "concurrent transactions and reads",
     "reads and lookups of outcomes that a node has not read",
     "reads that wait for room at one node",
   ],
-  "test/runtime/engines/cluster/routing/admission.test.ts": ["transactions that the nodes work on at a time"],
+  "test/runtime/cluster/routing/admission.test.ts": ["transactions that the nodes work on at a time"],
   "test/runtime/server/http/read-bursts.long.test.ts": [
     "time for reads in one turn of the event loop",
     "concurrent scans, and concurrent watches that catch up",
   ],
-  "test/runtime/engines/cluster/validators/ballots.long.test.ts": ["votes that wait for people"],
+  "test/runtime/cluster/validators/ballots.long.test.ts": ["votes that wait for people"],
   "test/runtime/server/access/access.test.ts": ["wrong tokens per source"],
-  "test/runtime/engines/cluster/routing/backlogs.long.test.ts": [
+  "test/runtime/cluster/routing/backlogs.long.test.ts": [
     "a node's backlog",
     "time for which a node with a full backlog has read nothing",
   ],
@@ -77,18 +77,18 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     "repeated questions about transactions that a node or etcd leaves unanswered",
     "repeated pages of a copy that an in-sync replica leaves unanswered",
   ],
-  "test/runtime/engines/cluster/decisions/register-link.test.ts": [
+  "test/runtime/cluster/decisions/register-link.test.ts": [
     "concurrent requests of a node to the external decision log about overdue transactions",
   ],
   "test/actors/waiting-clients.test.ts": ["requests that wait at a node for one transaction's outcome"],
-  "test/runtime/engines/cluster/files/content-line.test.ts": [
+  "test/runtime/cluster/files/content-line.test.ts": [
     "time for which another machine answers no request for the bytes of files",
   ],
   "test/contract/transport.test.ts": ["bytes that wait in a socket to another process or machine"],
   "test/runtime/participants/pool-queue.test.ts": ["pending requests in a pool of PostgreSQL, MariaDB or MySQL"],
   "test/runtime/async/shared-runs.test.ts": ["reads of keys that wait for a shared statement"],
   "test/runtime/engines/files/collector.test.ts": ["failed uploads that wait to be deleted early"],
-  "test/runtime/engines/etcd/etcd-silence.test.ts": [
+  "test/runtime/addons/etcd/etcd-silence.test.ts": [
     "time without a response from any member of etcd",
     "requests that have waited for etcd, once it responds",
   ],

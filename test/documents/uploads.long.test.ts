@@ -14,7 +14,7 @@ import { browserFor } from "../browser/browser.js";
 import { freePorts } from "../contract/ports.js";
 import { Child } from "../crash/kill-loop.js";
 import { skipWithout } from "../requirements.js";
-import { expire, inSqlite, png, temporaryFolder } from "../runtime/uploads/scene.js";
+import { expire, inSqlite, png, temporaryFolder } from "../runtime/addons/uploads/scene.js";
 import { NO_S3, S3Server } from "../servers/s3-servers.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { NO_SQLITE } from "../servers/sqlite-file.js";

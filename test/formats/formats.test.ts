@@ -3,10 +3,10 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
+import { restore } from "../../runtime/cluster/maintenance/backup/restore.js";
 import { VERSION } from "../../runtime/support/version.js";
 import { open, settled } from "../fixture.js";
-import { rerun } from "../runtime/engines/cluster/history/recorded.js";
+import { rerun } from "../runtime/cluster/history/recorded.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { expectDatabase } from "./database.js";

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync, gzipSync } from "node:zlib";
+import { readFolders, writeFolders } from "../../runtime/addons/folders/registry.js";
 import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
-import { readFolders, writeFolders } from "../../runtime/engines/cluster/folders/registry.js";
-import { writeBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-file.js";
+import { writeBackup } from "../../runtime/cluster/maintenance/backup/backup-file.js";
 import { defaultDeadlines } from "../fixture.js";
 import type { Test } from "../tap.js";
 

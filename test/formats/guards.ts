@@ -3,10 +3,10 @@
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { markRequired, readTokenFile, tokensPath } from "../../runtime/engines/cluster/data-folder/token-file.js";
-import { readFolders, writeFolders } from "../../runtime/engines/cluster/folders/registry.js";
+import { branchIn, nameOf, tagOf } from "../../runtime/addons/databases/branch-name.js";
+import { readFolders, writeFolders } from "../../runtime/addons/folders/registry.js";
+import { markRequired, readTokenFile, tokensPath } from "../../runtime/cluster/data-folder/token-file.js";
 import { etcdRecord, type Request } from "../../runtime/engines/idempotency.js";
-import { branchIn, nameOf, tagOf } from "../../runtime/participants/database/branch-name.js";
 import { open } from "../fixture.js";
 import { temporaryFolder } from "../storage/folder.js";
 import type { Test } from "../tap.js";

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { until } from "../../cli/terminal/polling.js";
 import type { open } from "../fixture.js";
-import { recorded, work } from "../runtime/engines/cluster/history/recorded.js";
+import { recorded, work } from "../runtime/cluster/history/recorded.js";
 
 export async function leaveRecording(openCluster: typeof open, path: string): Promise<void> {
   const { lines, record } = recorded();

@@ -6,7 +6,7 @@ import { until } from "../../cli/terminal/polling.js";
 import type { LogEntry } from "../../runtime/api/log.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { open } from "../fixture.js";
-import { diverge } from "../runtime/engines/cluster/maintenance/damaged-cluster.js";
+import { diverge } from "../runtime/cluster/maintenance/damaged-cluster.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 

@@ -3,14 +3,14 @@
 import type { Mutant, Patch } from "./mutants.js";
 
 const SIMULATED = "test/cli/prove/simulation/bounds.long.test.js";
-const BACKLOGS = "test/runtime/engines/cluster/routing/backlogs.long.test.js";
+const BACKLOGS = "test/runtime/cluster/routing/backlogs.long.test.js";
 const LONG_TURNS = "test/runtime/nodes/supervisor/long-turns.long.test.js";
 const GOLDEN = "test/golden/golden.test.js";
-const ROUTER = "runtime/engines/cluster/routing/router.js";
+const ROUTER = "runtime/cluster/routing/router.js";
 
 const NO_BACKOFF: Patch = { file: "actors/transactions.js", find: "backoff?.limit(output, turn) ?? ", put: "" };
 const NO_WINDOW: Patch = {
-  file: "runtime/engines/cluster/routing/backlogs.js",
+  file: "runtime/cluster/routing/backlogs.js",
   find: "this.full.add(node);",
   put: "{}",
 };
@@ -59,8 +59,8 @@ export const BOUND_MUTANTS: readonly Mutant[] = [
     find: "!other || this.#isProbing",
     put: "!other",
   }),
-  bound("no read waits for room", "test/runtime/engines/cluster/routing/overload.long.test.js", "reads wait", {
-    file: "runtime/engines/cluster/routing/outbox.js",
+  bound("no read waits for room", "test/runtime/cluster/routing/overload.long.test.js", "reads wait", {
+    file: "runtime/cluster/routing/outbox.js",
     find: "this.#queries.add([node], query);",
     put: "",
   }),

@@ -55,12 +55,12 @@ export const CONCLUSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "other threads take a key for free before they can read its data",
-    test: "test/runtime/engines/cluster/reads/signals.test.js",
+    test: "test/runtime/cluster/reads/signals.test.js",
     patches: [{ file: "runtime/nodes/state/signals.js", find: "if (frame !== undefined)", put: "if (true)" }],
   },
   {
     name: "signals: what the only replica writes counts as free",
-    test: "test/runtime/engines/cluster/reads/signals.test.js",
+    test: "test/runtime/cluster/reads/signals.test.js",
     patches: [{ file: "runtime/nodes/state/signals.js", find: "if (!isNews)", put: "if (true)" }],
   },
   {

@@ -42,12 +42,12 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a replica that catches up loses an expiry",
-    test: "test/runtime/engines/cluster/expiry/outages.test.js",
+    test: "test/runtime/cluster/expiry/outages.test.js",
     patches: [{ file: "actors/membership/state-transfer.js", find: " && stored.expiresAt === undefined;", put: ";" }],
   },
   {
     name: "removals displace the outcomes of clients",
-    test: "test/runtime/engines/cluster/expiry/outages.test.js",
+    test: "test/runtime/cluster/expiry/outages.test.js",
     patches: [
       {
         file: "actors/outcomes/ledger.js",

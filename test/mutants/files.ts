@@ -7,10 +7,10 @@ const FILE = "actors/data/file.js";
 const CONTENTS = "storage/contents/contents.js";
 const NODE_CONTENTS = "runtime/nodes/state/node-contents.js";
 const LOOP = "runtime/nodes/loop.js";
-const VERIFIED = "runtime/engines/cluster/files/verified.js";
+const VERIFIED = "runtime/cluster/files/verified.js";
 const GOLDEN = "test/golden/golden.test.js";
 const ORDER = "test/storage/content-order.test.js";
-const UPLOADS = "test/runtime/engines/cluster/files/uploads.test.js";
+const UPLOADS = "test/runtime/cluster/files/uploads.test.js";
 
 export const FILE_MUTANTS: readonly Mutant[] = [
   {
@@ -117,7 +117,7 @@ export const FILE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "files: a digest is not checked on read",
-    test: "test/runtime/engines/cluster/files/verified.test.js",
+    test: "test/runtime/cluster/files/verified.test.js",
     patches: [{ file: VERIFIED, find: "this.#digests[index]?.equals(sha256(chunk))", put: "true" }],
   },
   {

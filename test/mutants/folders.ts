@@ -2,11 +2,11 @@
 
 import type { Mutant } from "./mutants.js";
 
-const ATTACHED = "runtime/participants/folder/attached-folder.js";
-const PUBLICATION = "runtime/participants/folder/publication.js";
-const ROW = "runtime/participants/folder/row.js";
+const ATTACHED = "runtime/addons/folders/attached-folder.js";
+const PUBLICATION = "runtime/addons/folders/publication.js";
+const ROW = "runtime/addons/folders/row.js";
 const KILLS = "test/crash/folders/folder-kill.test.js";
-const PROMISE = "test/runtime/participants/folder/folders-promise.test.js";
+const PROMISE = "test/runtime/addons/folders/folders-promise.test.js";
 
 export const FOLDERS: readonly Mutant[] = [
   {
@@ -24,7 +24,7 @@ export const FOLDERS: readonly Mutant[] = [
   },
   {
     name: "a folder carries out what it has promised without asking for the end",
-    test: "test/runtime/participants/folder/folders-in-doubt.long.test.js",
+    test: "test/runtime/addons/folders/folders-in-doubt.long.test.js",
     patches: [{ file: ROW, find: "if (version === txn)", put: "if (true)" }],
   },
   {
@@ -40,12 +40,12 @@ export const FOLDERS: readonly Mutant[] = [
   },
   {
     name: "the digest of a file in a folder is not compared before the vote",
-    test: "test/runtime/participants/folder/folders.test.js",
-    patches: [{ file: "runtime/participants/folder/vote.js", find: "if (now !== before)", put: "if (false)" }],
+    test: "test/runtime/addons/folders/folders.test.js",
+    patches: [{ file: "runtime/addons/folders/vote.js", find: "if (now !== before)", put: "if (false)" }],
   },
   {
     name: "a transaction on a folder ignores the commits that came in between",
-    test: "test/runtime/participants/folder/folder-turns.test.js",
+    test: "test/runtime/addons/folders/folder-turns.test.js",
     patches: [{ file: ATTACHED, find: "!isOvertaken(draft)", put: "true" }],
   },
   {

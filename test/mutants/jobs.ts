@@ -3,8 +3,8 @@
 import type { FaultName } from "../workload/driver/faults.js";
 import type { Mutant, Patch } from "./mutants.js";
 
-const TABLES = "runtime/jobs/tables";
-const KEYS = "runtime/jobs/keys";
+const TABLES = "runtime/addons/jobs/tables";
+const KEYS = "runtime/addons/jobs/keys";
 
 function planted(name: string, rules: string[], patch: Patch, faults: FaultName[] = []): Mutant {
   const setup = patch.file.startsWith(KEYS) ? "etcd" : "sqlite";

@@ -2,7 +2,7 @@
 
 import type { Mutant } from "./mutants.js";
 
-const CLUSTER = "runtime/engines/cluster";
+const CLUSTER = "runtime/cluster";
 const MACHINES = "test/machines/members.long.test.js";
 
 function mutant(name: string, test: string, file: string, find: string, put: string): Mutant {

@@ -9,11 +9,11 @@ const BY_VOTES = "actors/two-phase/variants/by-votes.js";
 const VOUCHING = "actors/vouching/vouching.js";
 const MISSED = "actors/membership/missed-outcomes.js";
 const CONCLUSION = "actors/three-phase/conclusion.js";
-const VOTE_COUNTER = "runtime/engines/cluster/commit/vote-counter.js";
+const VOTE_COUNTER = "runtime/cluster/commit/vote-counter.js";
 const REMOVAL = "test/actors/removal.test.js";
 const SIMULATED = "test/cli/prove/simulation/forgetful.test.js";
 const HISTORY = "test/actors/missed-outcomes.test.js";
-const REAL = "test/runtime/engines/cluster/maintenance/forgotten.long.test.js";
+const REAL = "test/runtime/cluster/maintenance/forgotten.long.test.js";
 
 function forgotten(name: string, test: string, file: string, find: string, put: string): Mutant {
   return { name: `forgotten outcomes: ${name}`, test, patches: [{ file, find, put }] };
@@ -46,7 +46,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   unchecked(" by in-sync replicas", { protocol: "3pc", membership: "up-set" }),
   {
     name: "operator: VOTE2, a no vote is an abort without a record",
-    test: "test/runtime/engines/cluster/commit/vote-counter.test.js",
+    test: "test/runtime/cluster/commit/vote-counter.test.js",
     patches: [{ file: VOTE_COUNTER, find: "finish?.(preparing.length === 0);", put: "finish?.(true);" }],
   },
   changed("ONE6, the commits of an only replica are unknown", BY_VOTES, " || wasAlone === true", ""),

@@ -58,7 +58,7 @@ export const REGISTER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "register: a claim that comes late is written",
-    test: "test/runtime/engines/cluster/decisions/register-link.test.js",
+    test: "test/runtime/cluster/decisions/register-link.test.js",
     patches: [
       {
         file: "runtime/nodes/transport/register-link.js",
@@ -87,7 +87,7 @@ export const REGISTER_MUTANTS: readonly Mutant[] = [
     test: "test/runtime/engines/commit/store-claims.test.js",
     patches: [
       {
-        file: "runtime/engines/cluster/commit/last-resource-decisions.js",
+        file: "runtime/cluster/commit/last-resource-decisions.js",
         find: "settling?.silent.size === 0",
         put: "settling",
       },

@@ -4,17 +4,17 @@ import type { Mutant } from "./mutants.js";
 
 type Finder = Pick<Mutant, "test" | "workload">;
 
-const RANDOM_HANDLERS: Finder = { test: "test/runtime/jobs/sagas/replay.test.js" };
-const SHAPES: Finder = { test: "test/runtime/jobs/sagas/shapes.long.test.js" };
-const COMMITS: Finder = { test: "test/runtime/jobs/pending-commits.long.test.js" };
-const TREES: Finder = { test: "test/runtime/jobs/sagas/trees.long.test.js" };
+const RANDOM_HANDLERS: Finder = { test: "test/runtime/addons/jobs/sagas/replay.test.js" };
+const SHAPES: Finder = { test: "test/runtime/addons/jobs/sagas/shapes.long.test.js" };
+const COMMITS: Finder = { test: "test/runtime/addons/jobs/pending-commits.long.test.js" };
+const TREES: Finder = { test: "test/runtime/addons/jobs/sagas/trees.long.test.js" };
 
 function workload(rule: string, operations = ["saga", "reuse"]): Finder {
   return { workload: { setup: "sqlite", faults: [], operations, rules: [rule] } };
 }
 
 function planted(name: string, finder: Finder, file: string, find: string, put: string): Mutant {
-  return { name: `sagas: ${name}`, patches: [{ file: `runtime/jobs/sagas/${file}.js`, find, put }], ...finder };
+  return { name: `sagas: ${name}`, patches: [{ file: `runtime/addons/jobs/sagas/${file}.js`, find, put }], ...finder };
 }
 
 export const SAGA_MUTANTS: readonly Mutant[] = [

@@ -38,7 +38,7 @@ export const BUGS: Readonly<Record<string, Patch[]>> = {
   ),
   "the log is not replayed": instead("runtime/nodes/hosts/start-and-replay.js", "core.replay(record);", ""),
   "every host is a thread": before(
-    "runtime/engines/cluster/open.js",
+    "runtime/cluster/open.js",
     "const sockets = options.hosts",
     `options.hosts = "threads";`,
   ),
@@ -57,7 +57,7 @@ export const BUGS: Readonly<Record<string, Patch[]>> = {
     "state.silent.length === 0 &&",
     "(state.silent.length === 0 || state.yes.length > state.silent.length) &&",
   ),
-  "the first replica answers every read": instead("runtime/engines/cluster/routing/reads.js", "Math.random()", "0"),
+  "the first replica answers every read": instead("runtime/cluster/routing/reads.js", "Math.random()", "0"),
   "keys are not locked": unlocked("true"),
   "the clients share one connection": before(
     "cli/commands/clients.js",

@@ -3,13 +3,13 @@
 import type { Mutant } from "./mutants.js";
 
 const COMMIT = "runtime/participants/two-phase-commit.js";
-const DECISIONS = "runtime/engines/cluster/decisions/decision-log.js";
+const DECISIONS = "runtime/cluster/decisions/decision-log.js";
 const RECOVERY = "runtime/participants/recovery/recovery.js";
 const SERVICE = "runtime/participants/coordinator.js";
 const TRANSACTIONS = "test/runtime/engines/commit/transactions.test.js";
-const GROUP = "test/runtime/engines/sql/group.test.js";
+const GROUP = "test/runtime/addons/sql/group.test.js";
 const DECIDING = "test/runtime/engines/commit/deciding.test.js";
-const OVERRULED = "test/runtime/participants/postgres/overruled.test.js";
+const OVERRULED = "test/runtime/addons/databases/postgres/overruled.test.js";
 
 export const STORES: readonly Mutant[] = [
   {

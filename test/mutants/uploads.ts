@@ -10,7 +10,7 @@ const ROWS = "jobs/tables/withdrawals";
 const HISTORY = `and not $\{HAS_HISTORY}`;
 const KEYS = "jobs/keys/transitions";
 
-/** By their test in `test/runtime/uploads`. */
+/** By their test in `test/runtime/addons/uploads`. */
 const BY_TEST: Record<string, Row[]> = {
   sqlite: [
     ["keep takes a row that was claimed", ROWS, HISTORY, "and crashes is null"],
@@ -58,7 +58,7 @@ const BY_TEST: Record<string, Row[]> = {
 export const UPLOAD_MUTANTS: readonly Mutant[] = Object.entries(BY_TEST).flatMap(([test, rows]) =>
   rows.map(([name, file, find, put]) => ({
     name: `uploads: ${name}`,
-    test: `test/runtime/uploads/${test}.test.js`,
+    test: `test/runtime/addons/uploads/${test}.test.js`,
     patches: [{ file: `runtime/${file}.js`, find, put }],
   })),
 );

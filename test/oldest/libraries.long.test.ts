@@ -2,11 +2,11 @@
 
 import { readFileSync } from "node:fs";
 import { PATIENCE_MS, poll } from "../../cli/terminal/polling.js";
+import { isSynchronous } from "../../runtime/addons/databases/application-transaction.js";
 import type { Queue, ReturningStore } from "../../runtime/client.js";
-import { isSynchronous } from "../../runtime/participants/database/application-transaction.js";
 import { defaultDeadlines } from "../fixture.js";
 import { skipUnlessChosen } from "../requirements.js";
-import { checkLateCalls } from "../runtime/uploads/late-calls.js";
+import { checkLateCalls } from "../runtime/addons/uploads/late-calls.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";

@@ -5,7 +5,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import type * as library from "../../runtime/client.js";
 import { generous } from "../fixture.js";
-import { expire } from "../runtime/uploads/scene.js";
+import { expire } from "../runtime/addons/uploads/scene.js";
 import { configOf, NO_S3, S3Server } from "../servers/s3-servers.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
 import { t } from "../tap.js";

@@ -58,7 +58,7 @@ t.test("with an OpenTelemetry SDK, it sends a job and records its span", async (
   const server = await startAyes(folder, ["up", "--port", "0", "--replicas", "1"]);
   t.teardown(() => server.kill());
   const contents = `import { connect } from './bundled/runtime-client.js';
-    import { keepSpans } from './test/runtime/engines/cluster/tracing/span-keeper.js';
+    import { keepSpans } from './test/runtime/cluster/tracing/span-keeper.js';
     const spans = keepSpans();
     connect(process.argv[2], { aborts: "return" }).then(async (app) => {
       console.log((await app.send("mails", 1)).outcome, spans[0].name);

@@ -2,7 +2,7 @@
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { inCluster } from "../runtime/jobs/shops.js";
+import { inCluster } from "../runtime/addons/jobs/shops.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import { t } from "../tap.js";

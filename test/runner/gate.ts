@@ -7,7 +7,8 @@ import { SHORT_CLUSTER_FILES, SHORT_SUITE, SUBJECTS, VERIFIED } from "./costs.js
 /** In the gate, the newest PostgreSQL runs one of this many files of the short suite. */
 const NEWEST_STRIDE = 6;
 /** These files depend most on the version of PostgreSQL, so `--all` also runs them on the newest. */
-const VERSIONED = /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/jobs\/tables\/tenant-sends\.)/;
+const VERSIONED =
+  /^test\/(contract\/|package\/|workload\/two-databases\.|runtime\/addons\/jobs\/tables\/tenant-sends\.)/;
 /** With `--every-case`, these files give the model checker its larger bounds. */
 const EXPLORER = /^test\/cli\/prove\/exploration\//;
 

@@ -167,17 +167,17 @@ t.test("--costs adds the processor time by folder and the most expensive files",
 
 t.test("the costs add up by folder, and only twenty files are named", async (t) => {
   const costs = Array.from({ length: 30 }, (_, index) => ({
-    file: `test/${index < 10 ? "cli" : "runtime/jobs"}/deep/${index}.test.ts`,
+    file: `test/${index < 10 ? "cli" : "runtime/addons/jobs"}/deep/${index}.test.ts`,
     workedMs: 1000 * index,
     tookMs: 60_000,
   }));
   const lines = costLines(costs).map((line) => line.trim().replaceAll(/ +/g, " "));
   t.same(lines.slice(0, 3), [
     "processor time by folder: 7.3 min in all",
-    "390.0 s 90 % test/runtime/jobs",
+    "390.0 s 90 % test/runtime/addons/jobs",
     "45.0 s 10 % test/cli",
   ]);
-  t.equal(lines[4], "29.0 s 60.0 s test/runtime/jobs/deep/29.test.ts");
+  t.equal(lines[4], "29.0 s 60.0 s test/runtime/addons/jobs/deep/29.test.ts");
   t.equal(lines.length, 24);
   t.same(costLines([{ file: "a.ts", workedMs: 0, tookMs: 5 }]), [], "a system that gives no times gets no table");
 });

@@ -3,7 +3,7 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
+import { restore } from "../../runtime/cluster/maintenance/backup/restore.js";
 import { fileOf } from "../../storage/lmdb/environment.js";
 import { dropReserve } from "../../storage/lmdb/space.js";
 import { openLmdb } from "../../storage/open-lmdb.js";

@@ -4,7 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { ownDraft } from "../../../runtime/engines/cluster/data-folder/own-draft.js";
+import { ownDraft } from "../../../runtime/cluster/data-folder/own-draft.js";
 import { parseCertificates, readCertificates } from "../../../runtime/network/certificates.js";
 import { removePath, replaceFile } from "../../../storage/system.js";
 import { Problem } from "../../terminal/problem.js";

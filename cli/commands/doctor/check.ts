@@ -1,6 +1,6 @@
 /** The form of every check of `ayes doctor`: what it gets, and what it says. */
 
-import type { Holder } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
+import type { Holder } from "../../../runtime/cluster/data-folder/lock-file.js";
 import type { UpFlags } from "../server/up.js";
 
 /** The planned deployment of a cluster: its folder, its shape and its address. */

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { ownerOf } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
+import { ownerOf } from "../../../runtime/cluster/data-folder/lock-file.js";
 import { DEFAULT_PORT } from "../../terminal/place.js";
 import type { UpFlags } from "../server/up.js";
 import type { Check, Deployment } from "./check.js";

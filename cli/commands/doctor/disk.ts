@@ -13,9 +13,9 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import { SHAPE_FILE } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
-import { networkFlaw } from "../../../runtime/engines/cluster/data-folder/folder-warnings.js";
-import { storedSpecsOf } from "../../../runtime/engines/cluster/data-folder/specs.js";
+import { SHAPE_FILE } from "../../../runtime/cluster/data-folder/cluster-file.js";
+import { networkFlaw } from "../../../runtime/cluster/data-folder/folder-warnings.js";
+import { storedSpecsOf } from "../../../runtime/cluster/data-folder/specs.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { fileSystemOf } from "../../../storage/file-system.js";
 import { removePath } from "../../../storage/system.js";

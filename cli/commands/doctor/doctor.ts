@@ -1,8 +1,8 @@
 /** `ayes doctor`: looks at all that a cluster in a folder rests on, and says what to do about what is wrong. */
 
 import { resolve } from "node:path";
+import { isPostgresUrl } from "../../../runtime/addons/databases/urls.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
-import { isPostgresUrl } from "../../../runtime/engines/urls.js";
 import { plural } from "../../../runtime/support/text.js";
 import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";

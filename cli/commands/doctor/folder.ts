@@ -3,9 +3,9 @@
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
-import { holderText } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
-import { noteAt } from "../../../runtime/engines/cluster/data-folder/lock-note.js";
-import { readFailures } from "../../../runtime/engines/cluster/status/failure-file.js";
+import { holderText } from "../../../runtime/cluster/data-folder/lock-file.js";
+import { noteAt } from "../../../runtime/cluster/data-folder/lock-note.js";
+import { readFailures } from "../../../runtime/cluster/status/failure-file.js";
 import { openOptionsIn } from "../../terminal/engine.js";
 import type { Check, CheckResult } from "./check.js";
 
@@ -99,10 +99,10 @@ export const stores: Check = {
   look: async ({ folder, owner, flags }) => {
     if (isHidden(folder)) return [HIDDEN];
     const { holdsShape, PARTICIPANT_FILE, readShape } = await import(
-      "../../../runtime/engines/cluster/data-folder/cluster-file.js"
+      "../../../runtime/cluster/data-folder/cluster-file.js"
     );
-    const { checkSettings, requireStartable } = await import("../../../runtime/engines/cluster/open.js");
-    const { requireMounted } = await import("../../../runtime/engines/cluster/maintenance/folder-checks.js");
+    const { checkSettings, requireStartable } = await import("../../../runtime/cluster/open.js");
+    const { requireMounted } = await import("../../../runtime/cluster/maintenance/folder-checks.js");
     const options = openOptionsIn({ ...flags, record: undefined });
     checkSettings(options);
     // A running cluster has passed the checks of a start, and has created its recording.
@@ -120,7 +120,7 @@ export const stores: Check = {
     const shape = readShape(folder, options);
     if (owner) return failingNodes(folder);
     requireStartable(folder, shape, options);
-    const { storesThatOpen } = await import("../../../runtime/engines/cluster/examiner/examiner.js");
+    const { storesThatOpen } = await import("../../../runtime/cluster/examiner/examiner.js");
     const found = await storesThatOpen(folder);
     const broken = found.flatMap(({ node, problem }) =>
       problem ? [{ says: `${node}: ${problem.message}`, fix: ERRORS[problem.code].next.replace("NODE", node) }] : [],
@@ -130,8 +130,8 @@ export const stores: Check = {
 };
 
 async function ofParticipant(folder: string): Promise<CheckResult[]> {
-  const { storedSpecOf } = await import("../../../runtime/engines/cluster/machines/enrolment.js");
-  const { tryToOpen } = await import("../../../runtime/engines/cluster/examiner/examiner.js");
+  const { storedSpecOf } = await import("../../../runtime/cluster/machines/enrolment.js");
+  const { tryToOpen } = await import("../../../runtime/cluster/examiner/examiner.js");
   const { node, problem } = await tryToOpen(storedSpecOf(folder));
   const owner = `the data folder belongs to participant ${node} of a cluster on several machines`;
   if (!problem) return [{ says: `${owner}, and its storage can be opened` }];

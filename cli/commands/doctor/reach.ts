@@ -93,7 +93,7 @@ function dayOf(at: number): string {
 export const tokens: Check = {
   name: "tokens",
   look: async ({ folder, host }) => {
-    const { readTokenFile, tokensPath } = await import("../../../runtime/engines/cluster/data-folder/token-file.js");
+    const { readTokenFile, tokensPath } = await import("../../../runtime/cluster/data-folder/token-file.js");
     const { tokens: made, anonymous, isLost } = readTokenFile(tokensPath(folder));
     const { accessWithoutTokens } = await import("../../../runtime/server/access/local-users.js");
     const data = `--data ${shellWord(folder)}`;

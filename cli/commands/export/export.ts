@@ -1,7 +1,7 @@
 /** `ayes export`: all data of one moment as lines of JSON, of a cluster, a stopped folder or a backup. */
 
 import { pipeline } from "node:stream/promises";
-import { isStoreUrl } from "../../../runtime/engines/urls.js";
+import { isStoreUrl } from "../../../runtime/addons/databases/urls.js";
 import type { UrlEngine } from "../../../runtime/open-url.js";
 import { keyIn } from "../../statements/parsing/arguments.js";
 import type { Command } from "../../terminal/command.js";
@@ -51,9 +51,8 @@ export function addExport(program: Command): void {
 async function exportLines(place: string | undefined, flags: ExportFlags): Promise<number> {
   const { csv, semicolon = false, output = "-" } = flags;
   if (semicolon && csv === undefined) throw new Problem("--semicolon requires --csv");
-  if (output !== "-")
-    (await import("../../../runtime/engines/cluster/maintenance/backup/backup-file.js")).requireNew(output);
-  const { readBackup } = await import("../../../runtime/engines/cluster/maintenance/backup/backup-format.js");
+  if (output !== "-") (await import("../../../runtime/cluster/maintenance/backup/backup-file.js")).requireNew(output);
+  const { readBackup } = await import("../../../runtime/cluster/maintenance/backup/backup-format.js");
   const pour = async (pieces: AsyncIterable<Uint8Array>) => {
     const entries = readBackup(pieces);
     const { exported, withoutContents } = await import("./exporter.js");

@@ -1,7 +1,7 @@
 /** `ayes import`: puts lines of JSON into a running cluster. */
 
 import { createReadStream, statSync } from "node:fs";
-import { isStoreUrl } from "../../../runtime/engines/urls.js";
+import { isStoreUrl } from "../../../runtime/addons/databases/urls.js";
 import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
 import { type Command, examplesText } from "../../terminal/command.js";

@@ -4,6 +4,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { pauseKey } from "../../../runtime/addons/jobs/keys/layout.js";
+import { importRuleFor, pausedText } from "../../../runtime/addons/uploads/copies.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, explain, isTransient, sentences } from "../../../runtime/api/errors.js";
 import type { FileSource, WriteFileOptions } from "../../../runtime/api/files.js";
@@ -12,8 +14,6 @@ import type { Operation, Result, TransactOptions } from "../../../runtime/api/op
 import { newId } from "../../../runtime/encoding/ids.js";
 import { GENERATED_ID } from "../../../runtime/engines/idempotency.js";
 import { retryBackoffMs } from "../../../runtime/engines/retries.js";
-import { pauseKey } from "../../../runtime/jobs/keys/layout.js";
-import { importRuleFor, pausedText } from "../../../runtime/uploads/copies.js";
 import { hasField } from "../../../runtime/validation/file-operations.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";

@@ -1,10 +1,10 @@
 /** Says what a line of an import stores about jobs. */
 
 import { isHiddenKey } from "../../../actors/data/key-order.js";
+import { groupKey, SCHEDULE } from "../../../runtime/addons/jobs/keys/layout.js";
+import { planKey } from "../../../runtime/addons/jobs/schedule-keys.js";
 import type { Operation } from "../../../runtime/api/operations.js";
 import { hiddenParts } from "../../../runtime/encoding/hidden-keys.js";
-import { groupKey, SCHEDULE } from "../../../runtime/jobs/keys/layout.js";
-import { planKey } from "../../../runtime/jobs/schedule-keys.js";
 
 /** The first part of the keys that record how far each import of jobs has got. */
 export const IMPORTS = "import";

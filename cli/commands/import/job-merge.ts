@@ -4,13 +4,13 @@
  */
 
 import { createHash } from "node:crypto";
+import { type Jobs, jobsIn } from "../../../runtime/addons/jobs/jobs.js";
+import { BATCH_SIZE, chunksOf, entriesOf, readAll } from "../../../runtime/addons/jobs/key-requests.js";
+import { dataKey, sentKey } from "../../../runtime/addons/jobs/keys/layout.js";
+import { nameOf } from "../../../runtime/addons/jobs/reports.js";
 import type { Check, Operation } from "../../../runtime/api/operations.js";
 import type { ReturningStore } from "../../../runtime/api/store.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
-import { type Jobs, jobsIn } from "../../../runtime/jobs/jobs.js";
-import { BATCH_SIZE, chunksOf, entriesOf, readAll } from "../../../runtime/jobs/key-requests.js";
-import { dataKey, sentKey } from "../../../runtime/jobs/keys/layout.js";
-import { nameOf } from "../../../runtime/jobs/reports.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { Problem } from "../../terminal/problem.js";
 import { Spool } from "../export/spool.js";

@@ -1,10 +1,10 @@
 /** The form of `ayes jobs retry`, `run`, `cancel` and `remove` that changes all jobs that match a filter. */
 
 import { createInterface } from "node:readline";
+import type { BulkRun } from "../../../runtime/addons/jobs/bulk-actions.js";
+import type { BulkAction } from "../../../runtime/addons/jobs/selection/summary.js";
 import type { FollowedFailure } from "../../../runtime/api/sagas.js";
 import { printable } from "../../../runtime/diagnostics/warnings.js";
-import type { BulkRun } from "../../../runtime/jobs/bulk-actions.js";
-import type { BulkAction } from "../../../runtime/jobs/selection/summary.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import type { Reply } from "../../statements/reply.js";
 import { counted } from "../../terminal/amounts.js";
@@ -50,8 +50,8 @@ export function isBulk(
 
 export async function changeAll(store: Queues, queue: string, action: BulkAction, flags: JobFlags): Promise<Reply> {
   const [{ BulkRun }, { jobsIn }] = await Promise.all([
-    import("../../../runtime/jobs/bulk-actions.js"),
-    import("../../../runtime/jobs/jobs.js"),
+    import("../../../runtime/addons/jobs/bulk-actions.js"),
+    import("../../../runtime/addons/jobs/jobs.js"),
   ]);
   const { state, group, error, dryRun } = flags;
   const bulk = new BulkRun(

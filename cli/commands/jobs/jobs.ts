@@ -1,8 +1,8 @@
 /** `ayes jobs`: its subcommands, and the cluster, etcd or database that they act on. */
 
+import { isStoreUrl } from "../../../runtime/addons/databases/urls.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
-import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import type { Command } from "../../terminal/command.js";
 import { withCluster, withStore } from "../../terminal/engine.js";
 import { EXIT_CODES, remote } from "../../terminal/options.js";

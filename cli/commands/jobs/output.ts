@@ -1,10 +1,10 @@
 /** Queues, jobs and schedules as text. Ids, data and errors come from applications, so their control characters are escaped. */
 
+import type { JobStatus, ScheduleStatus } from "../../../runtime/addons/jobs/inspection.js";
+import { STEP_KINDS, statusOf } from "../../../runtime/addons/jobs/job-status.js";
+import type { QueueStats } from "../../../runtime/addons/jobs/job-store.js";
 import type { JobCounts, JobError, JobInfo } from "../../../runtime/api/jobs.js";
 import type { StepInfo, Undoing } from "../../../runtime/api/sagas.js";
-import type { JobStatus, ScheduleStatus } from "../../../runtime/jobs/inspection.js";
-import { STEP_KINDS, statusOf } from "../../../runtime/jobs/job-status.js";
-import type { QueueStats } from "../../../runtime/jobs/job-store.js";
 import { spanText } from "../../diagram/spans.js";
 import { readable } from "../../statements/value-text.js";
 import { harmlessTable } from "../../terminal/table.js";

@@ -97,7 +97,7 @@ const result: Subcommand = {
     "3 cluster unreachable   4 the job has not finished by the deadline",
   async run(store, [queue, id = ""], { deadline }) {
     const { awaitResult, jobBody } = await inspection();
-    const { DEFAULT_RESULT_MS } = await import("../../../runtime/jobs/policy.js");
+    const { DEFAULT_RESULT_MS } = await import("../../../runtime/addons/jobs/policy.js");
     const deadlineMs = deadline ?? DEFAULT_RESULT_MS;
     if (deadlineMs < 1 || deadlineMs > DAY_MS) throw new Problem("--deadline must be between 1ms and 1d");
     const advice = "read its errors with `ayes jobs get QUEUE ID`, and retry it with `ayes jobs retry QUEUE ID`";

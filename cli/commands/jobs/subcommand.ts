@@ -65,12 +65,12 @@ export function filterOptions(command: Command): Command {
 }
 
 /** Loads the code of jobs only when a subcommand runs, so that help starts fast. */
-export function inspection(): Promise<typeof import("../../../runtime/jobs/inspection.js")> {
-  return import("../../../runtime/jobs/inspection.js");
+export function inspection(): Promise<typeof import("../../../runtime/addons/jobs/inspection.js")> {
+  return import("../../../runtime/addons/jobs/inspection.js");
 }
 
-export function overview(): Promise<typeof import("../../../runtime/jobs/overview.js")> {
-  return import("../../../runtime/jobs/overview.js");
+export function overview(): Promise<typeof import("../../../runtime/addons/jobs/overview.js")> {
+  return import("../../../runtime/addons/jobs/overview.js");
 }
 
 export function tokenOf(text: string): Token {

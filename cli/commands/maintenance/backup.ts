@@ -45,7 +45,7 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
   const [file = "", place = flags.url] = [...words].reverse();
   if (isUrl(file))
     throw new Problem(`the name of the backup file is missing. For example: ayes backup ${file} monday.ayes`);
-  const { requireNew } = await import("../../../runtime/engines/cluster/maintenance/backup/backup-file.js");
+  const { requireNew } = await import("../../../runtime/cluster/maintenance/backup/backup-file.js");
   if (file !== "-") requireNew(file);
   else if (process.stdout.isTTY)
     throw new Problem("a backup is binary, so it was not written to the terminal. Name a file, or redirect the output");

@@ -48,7 +48,7 @@ async function inFolder(folder: string): Promise<Compacted[]> {
   requireSchemaFits(folder);
   // Only an orderly exit gives the copy that root has begun to the service.
   onStopSignal((code) => process.exit(code));
-  return (await import("../../../runtime/engines/cluster/maintenance/compaction.js")).compactFolder(folder);
+  return (await import("../../../runtime/cluster/maintenance/compaction.js")).compactFolder(folder);
 }
 
 function textOf({ node, before, after, awayMs }: Compacted): string {

@@ -1,9 +1,9 @@
 /** `ayes migrate`: creates or upgrades the tables in a database, or prints the SQL for that. */
 
+import type { Migration, MigrationOptions } from "../../../runtime/addons/databases/layout.js";
+import { isStoreUrl } from "../../../runtime/addons/databases/urls.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import { isEtcd } from "../../../runtime/network/etcd/address.js";
-import type { Migration, MigrationOptions } from "../../../runtime/participants/database/layout.js";
 import { failuresIn, reasonIn } from "../../../runtime/participants/error-causes.js";
 import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";

@@ -54,7 +54,7 @@ async function restore(file: string, folder: string | undefined, flags: RestoreF
 }
 
 async function made(file: string, folder: string, flags: RestoreFlags, task: Task): Promise<[object, string]> {
-  const { restore: make } = await import("../../../runtime/engines/cluster/maintenance/backup/restore.js");
+  const { restore: make } = await import("../../../runtime/cluster/maintenance/backup/restore.js");
   const { replicas, membership } = flags;
   const restored = await make(await rereadable(file), folder, { replicas, membership }, task);
   const { cluster, replicas: nodes, keys, files, takenAt } = restored;
@@ -68,7 +68,7 @@ async function made(file: string, folder: string, flags: RestoreFlags, task: Tas
 }
 
 async function checked(file: string, task: Task): Promise<[object, string]> {
-  const { verifyBackup } = await import("../../../runtime/engines/cluster/maintenance/backup/verified-backup.js");
+  const { verifyBackup } = await import("../../../runtime/cluster/maintenance/backup/verified-backup.js");
   const { beginning, keys, files, bytes } = await verifyBackup(await rereadable(file), task);
   const { shape, takenAt, version } = beginning;
   const facts = { whole: true, source: shape.cluster, takenAt, version, replicas: shape.replicas, keys, files, bytes };

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import type { Key } from "../../../runtime/api/composite-keys.js";
 import { AyesError, withoutAdvice } from "../../../runtime/api/errors.js";
-import { liveNoteIn } from "../../../runtime/engines/cluster/data-folder/lock-note.js";
+import { liveNoteIn } from "../../../runtime/cluster/data-folder/lock-note.js";
 import type {
   History,
   Past,
@@ -13,7 +13,7 @@ import type {
   PastMoment,
   PastNode,
   PastValue,
-} from "../../../runtime/engines/cluster/history/types.js";
+} from "../../../runtime/cluster/history/types.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { shown } from "../../statements/families/status.js";
 import { jsonLine } from "../../statements/json.js";
@@ -86,10 +86,10 @@ async function debug(place: string, flags: DebugFlags): Promise<number> {
 
 async function historyOf(place: string): Promise<History> {
   if (isFile(place)) {
-    const { historyOfRecording } = await import("../../../runtime/engines/cluster/history/recorded-history.js");
+    const { historyOfRecording } = await import("../../../runtime/cluster/history/recorded-history.js");
     return historyOfRecording(place, entriesOf(place));
   }
-  const { historyOfFolder } = await import("../../../runtime/engines/cluster/history/folder-history.js");
+  const { historyOfFolder } = await import("../../../runtime/cluster/history/folder-history.js");
   return historyOfFolder(resolve(place));
 }
 
@@ -99,7 +99,7 @@ async function traceIn(place: string, txn: string): Promise<{ trace: Trace; node
     const history = await historyOf(place);
     return { trace: history.trace(txn), nodes: history.past.nodes };
   }
-  const { traceOfFolder } = await import("../../../runtime/engines/cluster/history/folder-history.js");
+  const { traceOfFolder } = await import("../../../runtime/cluster/history/folder-history.js");
   return traceOfFolder(resolve(place), txn);
 }
 

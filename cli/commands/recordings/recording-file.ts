@@ -50,7 +50,7 @@ export class RecordingFile {
 
 /** Reads the entries of a file. Its writer may have been killed: text behind the last line end is left out. */
 export async function* entriesOf(path: string): AsyncIterable<RecordingEntry> {
-  const { entryIn } = await import("../../../runtime/engines/cluster/tracing/recording-format.js");
+  const { entryIn } = await import("../../../runtime/cluster/tracing/recording-format.js");
   let number = 0;
   for await (const line of wholeLines(path)) {
     number += 1;

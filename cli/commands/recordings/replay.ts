@@ -1,7 +1,7 @@
 /** `ayes replay`: runs a recording again, node by node and turn by turn, and compares the results. */
 
 import type { RecordingEntry } from "../../../runtime/api/cluster/recording.js";
-import type { Difference, NodeReport, Rerun } from "../../../runtime/engines/cluster/history/rerun.js";
+import type { Difference, NodeReport, Rerun } from "../../../runtime/cluster/history/rerun.js";
 import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
@@ -43,7 +43,7 @@ async function replay(path: string, flags: OutputFlags): Promise<number> {
 }
 
 async function rerun(path: string): Promise<Difference | NodeReport[]> {
-  const { Rerun } = await import("../../../runtime/engines/cluster/history/rerun.js");
+  const { Rerun } = await import("../../../runtime/cluster/history/rerun.js");
   const begin = (first?: RecordingEntry) => orProblem(`${path} is not a recording`, () => new Rerun(first));
   let run: Rerun | undefined;
   for await (const entry of entriesOf(path)) {

@@ -1,7 +1,7 @@
 /** `ayes dashboard`: serves the dashboard, the HTTP API and the metrics for a database or etcd, until a signal comes. */
 
 import { resolve } from "node:path";
-import { isStoreUrl } from "../../../runtime/engines/urls.js";
+import { isStoreUrl } from "../../../runtime/addons/databases/urls.js";
 import { etcdAddress, isEtcd } from "../../../runtime/network/etcd/address.js";
 import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
@@ -95,7 +95,7 @@ async function checkTokenFile(file: string): Promise<string> {
   if (readTextFile("the token file", file).trim().startsWith("ayes_")) {
     throw new Problem(`${file} contains a client's token. Pass the tokens.json that \`ayes token add\` has written`);
   }
-  const { readTokenFile } = await import("../../../runtime/engines/cluster/data-folder/token-file.js");
+  const { readTokenFile } = await import("../../../runtime/cluster/data-folder/token-file.js");
   if (readTokenFile(resolve(file)).tokens.length === 0)
     throw new Problem(`${file} contains no tokens: ${CREATE_TOKEN}`);
   return resolve(file);

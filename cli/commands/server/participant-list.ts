@@ -60,9 +60,9 @@ export async function storedParticipants(folder: string): Promise<Readonly<Recor
 }
 
 async function storedShape(folder: string, mayBeDamaged = false): Promise<Shape | undefined> {
-  if (mayBeDamaged) return (await import("../../../runtime/engines/cluster/machines/rebuild.js")).usedShape(folder);
+  if (mayBeDamaged) return (await import("../../../runtime/cluster/machines/rebuild.js")).usedShape(folder);
   const { isFile } = await import("../../../storage/guard.js");
-  const { readShape, SHAPE_FILE } = await import("../../../runtime/engines/cluster/data-folder/cluster-file.js");
+  const { readShape, SHAPE_FILE } = await import("../../../runtime/cluster/data-folder/cluster-file.js");
   return isFile(resolve(folder, SHAPE_FILE)) ? readShape(folder, {}) : undefined;
 }
 
@@ -105,7 +105,7 @@ function requireReachable(listed: readonly ListedParticipant[], { id = "A", cert
 }
 
 async function askName(address: string): Promise<string> {
-  const { participantName } = await import("../../../runtime/engines/cluster/machines/participant-name.js");
+  const { participantName } = await import("../../../runtime/cluster/machines/participant-name.js");
   let reported: string | undefined;
   return participantName(address, (reason) => {
     if (reason !== reported) process.stderr.write(`waiting: ${reason}\n`);

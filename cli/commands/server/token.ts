@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Option } from "commander";
+import type { Token } from "../../../runtime/cluster/data-folder/token-file.js";
 import type { Role } from "../../../runtime/engines/calls/roles.js";
-import type { Token } from "../../../runtime/engines/cluster/data-folder/token-file.js";
 import { jsonLine } from "../../statements/json.js";
 import { shellWord } from "../../statements/key-words.js";
 import { keyIn } from "../../statements/parsing/arguments.js";
@@ -82,7 +82,7 @@ async function makeToken(name: string, { role, prefix, expires, ...flags }: AddF
 
 /** A token in the wrong folder seems to work, because an open server accepts every request. */
 async function warnIfNoCluster(folder: string): Promise<void> {
-  const { PARTICIPANT_FILE, SHAPE_FILE } = await import("../../../runtime/engines/cluster/data-folder/cluster-file.js");
+  const { PARTICIPANT_FILE, SHAPE_FILE } = await import("../../../runtime/cluster/data-folder/cluster-file.js");
   if ([SHAPE_FILE, PARTICIPANT_FILE].some((file) => existsSync(join(folder, file)))) return;
   process.stderr.write(
     `warning: ${harmless(folder)} has no cluster yet. To protect an existing cluster, pass its folder with --data\n`,
@@ -91,7 +91,7 @@ async function warnIfNoCluster(folder: string): Promise<void> {
 
 async function listTokens(flags: TokenFlags): Promise<number> {
   const { accessWithoutTokens } = await import("../../../runtime/server/access/local-users.js");
-  const { readTokenFile, tokensPath } = await import("../../../runtime/engines/cluster/data-folder/token-file.js");
+  const { readTokenFile, tokensPath } = await import("../../../runtime/cluster/data-folder/token-file.js");
   const { requireFolder } = await import("../../../runtime/server/access/token-desk.js");
   const folder = folderOf(flags);
   requireFolder(folder);

@@ -9,7 +9,7 @@ import type {
   PastMoment,
   PastNode,
   PastValue,
-} from "../../../runtime/engines/cluster/history/types.js";
+} from "../../../runtime/cluster/history/types.js";
 import { ask, type Refusal } from "../live/ask.js";
 import { many } from "../parts/amounts.js";
 import { keyText, type Shown, valueText } from "../parts/key.js";

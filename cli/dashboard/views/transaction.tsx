@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
-import { titleOf } from "../../../runtime/engines/cluster/tracing/trace-title.js";
+import { titleOf } from "../../../runtime/cluster/tracing/trace-title.js";
 import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { ask, part } from "../live/ask.js";
 import { cluster } from "../live/cluster.js";

@@ -3,7 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { reasonText } from "../../../runtime/api/errors.js";
-import { heuristicsText } from "../../../runtime/engines/cluster/tracing/trace-heuristics.js";
+import { heuristicsText } from "../../../runtime/cluster/tracing/trace-heuristics.js";
 import { spanText } from "../../diagram/spans.js";
 import { summaryText } from "../../diagram/terms.js";
 import { cluster } from "../live/cluster.js";

@@ -1,7 +1,7 @@
 /** What the first page replays: one transaction, or the transactions of a race as one story. */
 
 import type { Holdings, Step, Trace } from "../../../runtime/api/cluster/tracing.js";
-import { titleOf } from "../../../runtime/engines/cluster/tracing/trace-title.js";
+import { titleOf } from "../../../runtime/cluster/tracing/trace-title.js";
 import { listed } from "../../../runtime/support/text.js";
 import { type Caption, captionOf } from "../captions.js";
 import { orderOf } from "../causality.js";

@@ -2,8 +2,8 @@
 
 import { pathIn } from "../../../actors/data/file.js";
 import type { LogRecord } from "../../../actors/record.js";
+import { isUserKey } from "../../../runtime/cluster/tracing/trace-title.js";
 import { shownKey } from "../../../runtime/encoding/user-keys.js";
-import { isUserKey } from "../../../runtime/engines/cluster/tracing/trace-title.js";
 import type { Film } from "../film.js";
 import type { Member, Stored } from "../scene.js";
 

@@ -13,7 +13,7 @@ import {
 } from "../../../actors/transaction.js";
 import { REGISTER } from "../../../actors/two-phase/variants/register.js";
 import { decisionAt, type Joinable, jointOf } from "../../../actors/two-phase/variants/vote-count.js";
-import { type GivenUp, VoteCounter } from "../../../runtime/engines/cluster/commit/vote-counter.js";
+import { type GivenUp, VoteCounter } from "../../../runtime/cluster/commit/vote-counter.js";
 import { shownBy } from "./clock.js";
 import type { SimulatedCluster } from "./cluster.js";
 import { SimulatedServer } from "./connections.js";

@@ -10,7 +10,7 @@ import { REGISTER } from "../../../actors/two-phase/variants/register.js";
 import type { Settings } from "../../../actors/waits/timeouts.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Membership } from "../../../runtime/api/cluster/shape.js";
-import type { VoteCounter } from "../../../runtime/engines/cluster/commit/vote-counter.js";
+import type { VoteCounter } from "../../../runtime/cluster/commit/vote-counter.js";
 import { released } from "../../../runtime/nodes/instrumentation/journal.js";
 import { journalText, messageText } from "../../../runtime/nodes/instrumentation/journal-text.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";

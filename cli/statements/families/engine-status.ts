@@ -1,11 +1,11 @@
 /** The `status` of a database or of etcd, which have no nodes. */
 
+import { isSilent } from "../../../runtime/addons/databases/urls.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, causeOf, isTransient, sentences } from "../../../runtime/api/errors.js";
 import type { Doubt } from "../../../runtime/api/in-doubt.js";
 import { DEFAULT_DEADLINE_MS } from "../../../runtime/api/limits.js";
 import type { EngineStatus } from "../../../runtime/engines/calls/features.js";
-import { isSilent } from "../../../runtime/engines/urls.js";
 import { isEtcd } from "../../../runtime/network/etcd/address.js";
 import { ETCD_FULL } from "../../../runtime/network/etcd/failures.js";
 import type { EtcdMember } from "../../../runtime/network/etcd/members.js";

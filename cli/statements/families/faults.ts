@@ -3,7 +3,7 @@
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
-import { summaryOf } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
+import { summaryOf } from "../../../runtime/cluster/tracing/trace-summary.js";
 import { listed } from "../../../runtime/support/text.js";
 import { pointsOf } from "../../../runtime/validation/crash-points.js";
 import { type Arguments, choiceOf, durationOf } from "../parsing/arguments.js";

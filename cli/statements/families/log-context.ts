@@ -8,10 +8,10 @@ import type { Operation, Value } from "../../../actors/transaction.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Key } from "../../../runtime/api/operations.js";
+import { titleOfRequest } from "../../../runtime/cluster/tracing/trace-title.js";
 import { positionText } from "../../../runtime/encoding/positions.js";
 import { coreKey } from "../../../runtime/encoding/user-keys.js";
 import { encodeValue } from "../../../runtime/encoding/values.js";
-import { titleOfRequest } from "../../../runtime/engines/cluster/tracing/trace-title.js";
 
 export type Story = { operations: string | undefined; replaced: readonly LogRecord[] };
 

@@ -1,9 +1,9 @@
 /** `status` shows the state of each node, and `locks` shows their locked keys. */
 
 import { validatorText } from "../../../actors/data/validator.js";
+import { isStoreUrl } from "../../../runtime/addons/databases/urls.js";
 import type { LockStatus, NodeState, NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { InDoubtStatus, Key } from "../../../runtime/api/operations.js";
-import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import { withAdvice } from "../../../runtime/support/text.js";
 import { EXIT } from "../../terminal/exit.js";
 import { Problem } from "../../terminal/problem.js";

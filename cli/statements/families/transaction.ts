@@ -6,7 +6,7 @@ import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, causeOf, explain, nextAfter, sentences, type Why } from "../../../runtime/api/errors.js";
 import type { ForcedOutcome } from "../../../runtime/api/in-doubt.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
-import { contradicted, heuristicsText } from "../../../runtime/engines/cluster/tracing/trace-heuristics.js";
+import { contradicted, heuristicsText } from "../../../runtime/cluster/tracing/trace-heuristics.js";
 import { withIdAdvice } from "../../../runtime/engines/idempotency.js";
 import { listed } from "../../../runtime/support/text.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";

@@ -4,10 +4,10 @@
  * without a row.
  */
 
+import type { DispatchCalls } from "../../addons/jobs/keys/dispatch/calls.js";
 import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { LIMITS } from "../../api/limits.js";
 import type { Key } from "../../api/operations.js";
-import type { DispatchCalls } from "../../jobs/keys/dispatch/calls.js";
 import { type Grant, includes, type Role } from "./roles.js";
 
 /** Members of a cluster that are made of its calls, or concern only the program that has it. */

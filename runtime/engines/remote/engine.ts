@@ -1,5 +1,7 @@
 /** The engine of a cluster behind a connection. It chooses transaction ids itself, so that it can ask for the outcome after a lost response. */
 
+import { RemoteDispatcher } from "../../addons/jobs/keys/dispatch/remote-dispatcher.js";
+import { KeyJobStore } from "../../addons/jobs/keys/key-job-store.js";
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { ERRORS } from "../../api/error-codes.js";
@@ -10,8 +12,6 @@ import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { Deadline } from "../../async/deadline.js";
 import { underFreshId } from "../../encoding/results.js";
-import { RemoteDispatcher } from "../../jobs/keys/dispatch/remote-dispatcher.js";
-import { KeyJobStore } from "../../jobs/keys/key-job-store.js";
 import { messageOf } from "../../support/thrown-values.js";
 import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { checkTransaction } from "../../validation/transactions.js";

@@ -12,7 +12,7 @@ import { TIMED_OUT, within } from "../../async/deadline.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import { ageOf } from "../../encoding/ids.js";
 import { compact } from "../../support/defined-properties.js";
-import { clusterAt, positionIn, RULED_OUT_S } from "../database/decision-rows.js";
+import { clusterAt, positionIn, RULED_OUT_S } from "../decision-rows.js";
 import { factsOf, withinText } from "../error-labels.js";
 import type { Member } from "../member.js";
 import { isInOtherDatabase, OTHER_DATABASE } from "./other-databases.js";

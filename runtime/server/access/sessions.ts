@@ -1,6 +1,6 @@
 /** Sessions of the dashboard: each has a random name of its own, and ends with this program. */
 
-import type { Token } from "../../engines/cluster/data-folder/token-file.js";
+import type { Token } from "../../cluster/data-folder/token-file.js";
 import { digestOf, newSecret } from "./secret.js";
 
 type Session = { token: Token; endsAt: number; isProxied: boolean };

@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import type { Key } from "../../api/composite-keys.js";
 import { AyesError } from "../../api/errors.js";
+import { changeTokens, type Token } from "../../cluster/data-folder/token-file.js";
 import { ROLES, type Role } from "../../engines/calls/roles.js";
-import { changeTokens, type Token } from "../../engines/cluster/data-folder/token-file.js";
 import { compact } from "../../support/defined-properties.js";
 import { describe } from "../../support/json-shape.js";
 import { checkChoice } from "../../validation/expectations.js";

@@ -5,13 +5,8 @@ import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
-import { SHAPE_FILE } from "../../engines/cluster/data-folder/cluster-file.js";
-import {
-  markRequired,
-  readTokenFile,
-  requiresTokens,
-  type Token,
-} from "../../engines/cluster/data-folder/token-file.js";
+import { SHAPE_FILE } from "../../cluster/data-folder/cluster-file.js";
+import { markRequired, readTokenFile, requiresTokens, type Token } from "../../cluster/data-folder/token-file.js";
 import { LACK } from "../../nodes/supervisor/restart-policy.js";
 import { digestOf } from "./secret.js";
 

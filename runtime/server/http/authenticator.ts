@@ -3,8 +3,8 @@
 import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
 import type { Log } from "../../api/log.js";
+import type { Token } from "../../cluster/data-folder/token-file.js";
 import { EVERYTHING, type Grant } from "../../engines/calls/roles.js";
-import type { Token } from "../../engines/cluster/data-folder/token-file.js";
 import { clientFailure } from "../../network/certificate-failures.js";
 import { withAdvice } from "../../support/text.js";
 import { accessWithoutTokens, type LocalUsers } from "../access/local-users.js";

@@ -1,7 +1,7 @@
 /** Checks where a server may listen. Where other computers reach it, it needs TLS and tokens. */
 
 import { AyesError } from "../../api/errors.js";
-import { readTokens } from "../../engines/cluster/data-folder/token-file.js";
+import { readTokens } from "../../cluster/data-folder/token-file.js";
 import { isLoopback } from "../../support/loopback.js";
 import { mustBe } from "../../validation/expectations.js";
 import { checkInteger } from "../../validation/numbers.js";

@@ -1,18 +1,18 @@
 /** Connects the workers of one client to the dispatcher of the cluster. Their subscriptions end with the connection. */
 
-import type { ReturningCluster } from "../../api/cluster/cluster.js";
-import { Waiters } from "../../async/wake-up.js";
-import type { Grant } from "../../engines/calls/roles.js";
-import { jobsIn } from "../../jobs/jobs.js";
+import { jobsIn } from "../../addons/jobs/jobs.js";
 import {
   checkOrder,
   checkSubscriptions,
   type DispatchCalls,
   type SentClaim,
   writeClaim,
-} from "../../jobs/keys/dispatch/calls.js";
-import type { QueueEvent, Subscriber } from "../../jobs/keys/dispatch/notifications.js";
-import type { KeyJobStore } from "../../jobs/keys/key-job-store.js";
+} from "../../addons/jobs/keys/dispatch/calls.js";
+import type { QueueEvent, Subscriber } from "../../addons/jobs/keys/dispatch/notifications.js";
+import type { KeyJobStore } from "../../addons/jobs/keys/key-job-store.js";
+import type { ReturningCluster } from "../../api/cluster/cluster.js";
+import { Waiters } from "../../async/wake-up.js";
+import type { Grant } from "../../engines/calls/roles.js";
 import { requireJobs } from "../access/rights.js";
 
 /** It is below the time for which a client waits for the response to a call. */

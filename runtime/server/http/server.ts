@@ -2,9 +2,9 @@
 
 import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import type { Log } from "../../api/log.js";
+import { tokensPath } from "../../cluster/data-folder/token-file.js";
+import type { History } from "../../cluster/history/types.js";
 import type { Grant } from "../../engines/calls/roles.js";
-import { tokensPath } from "../../engines/cluster/data-folder/token-file.js";
-import type { History } from "../../engines/cluster/history/types.js";
 import { LINK_PATH } from "../../engines/remote/wire-format.js";
 import { isLoopback } from "../../support/loopback.js";
 import { LocalUsers } from "../access/local-users.js";

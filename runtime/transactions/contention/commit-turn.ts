@@ -7,7 +7,7 @@
 import { reasonOf, type Why } from "../../api/errors.js";
 import { within } from "../../async/deadline.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
-import { TURN_MS } from "../../engines/cluster/key-queues/turn-service.js";
+import { TURN_MS } from "../../cluster/key-queues/turn-service.js";
 import type { Engine } from "../../engines/engine.js";
 
 const COMMITS = ["commits"];

@@ -13,9 +13,9 @@ import type { Check, Key, Operation, Range, Result, Value } from "../../api/oper
 import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { Admission } from "../../async/admission.js";
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
+import { TURN_MS, TurnService } from "../../cluster/key-queues/turn-service.js";
 import { coreKey, coreRange, shownRange, shownSubject } from "../../encoding/user-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
-import { TURN_MS, TurnService } from "../../engines/cluster/key-queues/turn-service.js";
 import type { Capabilities, Engine, TurnLock } from "../../engines/engine.js";
 import { HotKeys } from "../../engines/hot-keys.js";
 import { isAbout, retryBackoffMs } from "../../engines/retries.js";

@@ -1,5 +1,6 @@
 /** Implements `files` by reads, commits and transfers of bytes. */
 
+import type { JobSink } from "../../addons/jobs/job-draft.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import {
   type FileOperation,
@@ -23,7 +24,6 @@ import { handled } from "../../async/handled-promises.js";
 import { describedBy } from "../../encoding/file-contents.js";
 import { type Sent, send, stage, uploadLost } from "../../encoding/file-sources.js";
 import { Source } from "../../encoding/source.js";
-import type { JobSink } from "../../jobs/job-draft.js";
 import { copyOfArgument } from "../../support/copied-arguments.js";
 import { noFile } from "../../validation/file-paths.js";
 import { requireOptions, requireRecord } from "../../validation/options.js";

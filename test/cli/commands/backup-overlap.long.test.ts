@@ -5,16 +5,16 @@ import { once } from "node:events";
 import fs, { existsSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import { changeTokens } from "../../../runtime/engines/cluster/data-folder/token-file.js";
-import { writeBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
-import { restore } from "../../../runtime/engines/cluster/maintenance/backup/restore.js";
+import { changeTokens } from "../../../runtime/cluster/data-folder/token-file.js";
+import { writeBackup } from "../../../runtime/cluster/maintenance/backup/backup-file.js";
+import { restore } from "../../../runtime/cluster/maintenance/backup/restore.js";
 import { open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
 
 const WRITER = `
-  const { writeBackup } = await import(${JSON.stringify(new URL("../../../runtime/engines/cluster/maintenance/backup/backup-file.js", import.meta.url).href)});
+  const { writeBackup } = await import(${JSON.stringify(new URL("../../../runtime/cluster/maintenance/backup/backup-file.js", import.meta.url).href)});
   process.on("SIGTERM", () => process.exit(143));
   await writeBackup((async function* () {
     yield Buffer.from("half");

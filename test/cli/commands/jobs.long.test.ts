@@ -9,7 +9,7 @@ import { jobsText, jobText, queuesText } from "../../../cli/commands/jobs/output
 import type { View } from "../../../cli/terminal/view.js";
 import { type ReturningStore, sqlite } from "../../../runtime/client.js";
 import { join, open, serve } from "../../fixture.js";
-import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
+import { inCluster, inEtcd, type Shop } from "../../runtime/addons/jobs/shops.js";
 import { sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";

@@ -6,7 +6,7 @@ import { exported } from "../../../cli/commands/export/exporter.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../cli/commands/import/objects.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
-import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { readBackup } from "../../../runtime/cluster/maintenance/backup/backup-format.js";
 import { silentUrl } from "../../contract/ports.js";
 import { typeAll } from "../../documents/console.js";
 import { open } from "../../fixture.js";

@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { type Stores, sqlite } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
-import { firstJob } from "../../runtime/participants/postgres/layout/databases.js";
+import { firstJob } from "../../runtime/addons/databases/postgres/layout/databases.js";
 import { type Kind, SKIP, type SqlServer, sampledKinds, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";

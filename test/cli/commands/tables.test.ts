@@ -8,7 +8,7 @@ import { Importer } from "../../../cli/commands/import/importer.js";
 import { recordsIn } from "../../../cli/commands/import/records.js";
 import { keyIn } from "../../../cli/statements/parsing/arguments.js";
 import type { Key, Value } from "../../../runtime/api/operations.js";
-import { type BackupEntry, readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { type BackupEntry, readBackup } from "../../../runtime/cluster/maintenance/backup/backup-format.js";
 import { open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";

@@ -9,7 +9,7 @@ import { type Box, labelBox, parcelsOf, stageOf } from "../../../cli/diagram/sta
 import { planOf } from "../../../cli/prove/simulation/plan.js";
 import { simulate } from "../../../cli/prove/simulation/run.js";
 import { type Seen, tracesIn } from "../../../cli/prove/traces.js";
-import { summaryOf } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
+import { summaryOf } from "../../../runtime/cluster/tracing/trace-summary.js";
 import { contains, startsWith, t } from "../../tap.js";
 import { PROMISE, Story } from "./story.js";
 

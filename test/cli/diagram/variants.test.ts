@@ -12,7 +12,7 @@ import { poll, until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import type { Step } from "../../../runtime/api/cluster/tracing.js";
 import type { ReturningCluster } from "../../../runtime/client.js";
-import { isQuestion } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
+import { isQuestion } from "../../../runtime/cluster/tracing/trace-summary.js";
 import { connect, NO_RESENDS, open, serve, settled } from "../../fixture.js";
 import { withGrowingDeadline } from "../../limits.js";
 import { contains, t } from "../../tap.js";

@@ -1,9 +1,9 @@
 /** MariaDB and MySQL as subjects of the session cases. The application's user is no administrator. */
 
 import { createConnection } from "mysql2/promise";
-import { layoutOf } from "../../../runtime/participants/database/layout.js";
+import { layoutOf } from "../../../runtime/addons/databases/layout.js";
+import { numberOf } from "../../../runtime/addons/databases/mysql/errors.js";
 import { reasonIn } from "../../../runtime/participants/error-causes.js";
-import { numberOf } from "../../../runtime/participants/mysql/errors.js";
 import { MariadbServer, NO_MARIADB } from "../../servers/mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "../../servers/mysql-server.js";
 import * as clients from "../mysql-clients.js";

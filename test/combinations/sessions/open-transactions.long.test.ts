@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
+import { OpenTransactions } from "../../../runtime/addons/databases/open-transactions.js";
+import { UnpinnedTransactions } from "../../../runtime/addons/databases/postgres/drivers/unpinned-transactions.js";
 import { pglite, postgres } from "../../../runtime/client.js";
 import { newId } from "../../../runtime/encoding/ids.js";
-import { OpenTransactions } from "../../../runtime/participants/database/open-transactions.js";
-import { UnpinnedTransactions } from "../../../runtime/participants/postgres/drivers/unpinned-transactions.js";
 import { join } from "../../fixture.js";
 import { NO_LIBRARIES } from "../../oldest/libraries.js";
 import { skipUnlessChosen } from "../../requirements.js";

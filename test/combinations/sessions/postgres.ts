@@ -1,8 +1,8 @@
 /** PostgreSQL as the subject of the session cases. The application logs in as `web`, which is no superuser. */
 
 import { Client as PgConnection } from "pg";
-import { layoutOf } from "../../../runtime/participants/database/layout.js";
-import { messageOf, stateOf } from "../../../runtime/participants/postgres/errors.js";
+import { layoutOf } from "../../../runtime/addons/databases/layout.js";
+import { messageOf, stateOf } from "../../../runtime/addons/databases/postgres/errors.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import * as clients from "../postgres-clients.js";
 import { POSTGRES_SETTINGS } from "./postgres-settings.js";

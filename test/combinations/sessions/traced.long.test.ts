@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { skipWithout } from "../../requirements.js";
-import { keepSpans } from "../../runtime/engines/cluster/tracing/span-keeper.js";
+import { keepSpans } from "../../runtime/cluster/tracing/span-keeper.js";
 import { t } from "../../tap.js";
 import type { Library } from "../client.js";
 

@@ -1,8 +1,8 @@
 /** Runs the steps of a case in a plain transaction of its library, or through Ayes on the path of the case. */
 
 import { until } from "../../../cli/terminal/polling.js";
+import { jobsOf } from "../../../runtime/addons/jobs/inspection.js";
 import type { ReturningStore, Stores } from "../../../runtime/client.js";
-import { jobsOf } from "../../../runtime/jobs/inspection.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
 import { defaultDeadlines } from "../../fixture.js";

@@ -1,7 +1,7 @@
 /** The rules for cancelling, replacing, listing and counting jobs. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClaimedJob, WaitingKind } from "../../../runtime/jobs/job-store.js";
+import type { ClaimedJob, WaitingKind } from "../../../runtime/addons/jobs/job-store.js";
 import { dataOf, HOUR_MS, KEEP_MS, numbers, type Rules } from "./scene.js";
 
 const REPLACE = { id: "report", replace: true } as const;

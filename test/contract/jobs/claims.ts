@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll, until } from "../../../cli/terminal/polling.js";
-import type { ClaimedJob } from "../../../runtime/jobs/job-store.js";
+import type { ClaimedJob } from "../../../runtime/addons/jobs/job-store.js";
 import { timeLimit } from "../../limits.js";
 import type { FlatStore } from "./flat-store.js";
 import { dataOf, HOUR_MS, numbers, type Rules } from "./scene.js";

@@ -1,9 +1,9 @@
 /** All calls of a job store on one object, as the workers and the queue API make them. */
 
-import { type BulkJobs, BulkRun } from "../../../runtime/jobs/bulk-actions.js";
-import { claimJobs } from "../../../runtime/jobs/claim.js";
-import type { ClaimRequest } from "../../../runtime/jobs/job-store.js";
-import type { Jobs } from "../../../runtime/jobs/jobs.js";
+import { type BulkJobs, BulkRun } from "../../../runtime/addons/jobs/bulk-actions.js";
+import { claimJobs } from "../../../runtime/addons/jobs/claim.js";
+import type { ClaimRequest } from "../../../runtime/addons/jobs/job-store.js";
+import type { Jobs } from "../../../runtime/addons/jobs/jobs.js";
 
 export type FlatStore = ReturnType<typeof flatStore>;
 

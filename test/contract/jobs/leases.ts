@@ -3,8 +3,8 @@
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll } from "../../../cli/terminal/polling.js";
-import type { ClaimedJob, Ending } from "../../../runtime/jobs/job-store.js";
-import { LEASE_LOST } from "../../../runtime/participants/database/jobs/job-tables.js";
+import { LEASE_LOST } from "../../../runtime/addons/databases/jobs/job-tables.js";
+import type { ClaimedJob, Ending } from "../../../runtime/addons/jobs/job-store.js";
 import type { FlatStore } from "./flat-store.js";
 import { dataOf, HOUR_MS, KEEP_MS, numbers, type Rules, type Scene } from "./scene.js";
 

@@ -1,7 +1,7 @@
 /** A model of one queue, written from the comments of `JobStore`. It keeps every job in one list, in the order of the sends. */
 
+import type { Ending, NewJob } from "../../../runtime/addons/jobs/job-store.js";
 import type { JobCounts, JobState } from "../../../runtime/api/jobs.js";
-import type { Ending, NewJob } from "../../../runtime/jobs/job-store.js";
 
 export type ModelJob = Pick<NewJob, "id" | "data" | "priority" | "group"> & {
   state: JobState;

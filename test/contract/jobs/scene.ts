@@ -1,13 +1,7 @@
 /** Two processes with a job store each, and short forms of the calls that the rules of the contract make on one queue. */
 
 import { poll } from "../../../cli/terminal/polling.js";
-import type { JobState } from "../../../runtime/api/jobs.js";
-import type { StoreTransaction } from "../../../runtime/api/store.js";
-import type { FunctionResult } from "../../../runtime/api/transactions.js";
-import { Outages } from "../../../runtime/diagnostics/outages.js";
-import { newId } from "../../../runtime/encoding/ids.js";
-import type { Engine } from "../../../runtime/engines/engine.js";
-import { draftOf } from "../../../runtime/jobs/job-draft.js";
+import { draftOf } from "../../../runtime/addons/jobs/job-draft.js";
 import type {
   Claim,
   ClaimedJob,
@@ -16,11 +10,17 @@ import type {
   JobRecord,
   JobStore,
   NewJob,
-} from "../../../runtime/jobs/job-store.js";
-import { KeyJobStore } from "../../../runtime/jobs/keys/key-job-store.js";
-import { AttemptMeter } from "../../../runtime/jobs/observability/attempt-meter.js";
-import { JobReports } from "../../../runtime/jobs/reports.js";
-import { Sagas } from "../../../runtime/jobs/sagas/sagas.js";
+} from "../../../runtime/addons/jobs/job-store.js";
+import { KeyJobStore } from "../../../runtime/addons/jobs/keys/key-job-store.js";
+import { AttemptMeter } from "../../../runtime/addons/jobs/observability/attempt-meter.js";
+import { JobReports } from "../../../runtime/addons/jobs/reports.js";
+import { Sagas } from "../../../runtime/addons/jobs/sagas/sagas.js";
+import type { JobState } from "../../../runtime/api/jobs.js";
+import type { StoreTransaction } from "../../../runtime/api/store.js";
+import type { FunctionResult } from "../../../runtime/api/transactions.js";
+import { Outages } from "../../../runtime/diagnostics/outages.js";
+import { newId } from "../../../runtime/encoding/ids.js";
+import type { Engine } from "../../../runtime/engines/engine.js";
 import { EngineStore } from "../../../runtime/transactions/store.js";
 import type { Test } from "../../tap.js";
 import { type FlatStore, flatStore } from "./flat-store.js";

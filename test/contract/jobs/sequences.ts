@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok } from "node:assert";
 import { randomFrom } from "../../../cli/prove/simulation/random.js";
 import { poll } from "../../../cli/terminal/polling.js";
-import type { ClaimedJob, Ending, JobChange, NewJob } from "../../../runtime/jobs/job-store.js";
+import type { ClaimedJob, Ending, JobChange, NewJob } from "../../../runtime/addons/jobs/job-store.js";
 import { rounds } from "../../sample.js";
 import { type ModelJob, QueueModel } from "./model.js";
 import { HOUR_MS, numbers, type Rules, type Scene } from "./scene.js";

@@ -1,11 +1,11 @@
 /** The contract of `JobStore`, for all implementations. Each kind starts one server, and each rule has a queue of its own. */
 
+import { openEtcdEngine } from "../../../runtime/addons/etcd/engine.js";
+import { openSqlEngine } from "../../../runtime/addons/sql/engine.js";
 import type { Engine } from "../../../runtime/engines/engine.js";
-import { openEtcdEngine } from "../../../runtime/engines/etcd/engine.js";
 import { connectRemote } from "../../../runtime/engines/remote/engine.js";
-import { openSqlEngine } from "../../../runtime/engines/sql/engine.js";
 import { open, serve } from "../../fixture.js";
-import { DATABASES, type Database } from "../../runtime/jobs/joined.js";
+import { DATABASES, type Database } from "../../runtime/addons/jobs/joined.js";
 import { sample } from "../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";

@@ -7,8 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions, Status } from "../../../runtime/client.js";
-import { writeBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
-import { restore } from "../../../runtime/engines/cluster/maintenance/backup/restore.js";
+import { writeBackup } from "../../../runtime/cluster/maintenance/backup/backup-file.js";
+import { restore } from "../../../runtime/cluster/maintenance/backup/restore.js";
 import { defaultDeadlines } from "../../fixture.js";
 import { BackupLoad, flawsIn } from "./backup-load.js";
 

@@ -1,6 +1,6 @@
 /** A program that looks whether its files are as they must be, says what it found, and writes until it is killed. */
 
-import { isStoreUrl } from "../../../runtime/engines/urls.js";
+import { isStoreUrl } from "../../../runtime/addons/databases/urls.js";
 import { defaultDeadlines } from "../../fixture.js";
 import { storeAt } from "../../runtime/engines/files/store-at.js";
 import { report } from "../kill-loop.js";

@@ -3,8 +3,8 @@
 import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { EtcdJudge } from "../../../runtime/addons/etcd/decision-log.js";
 import type { Judge, Stores } from "../../../runtime/client.js";
-import { EtcdJudge } from "../../../runtime/engines/etcd/decision-log.js";
 import { isEtcd } from "../../../runtime/network/etcd/address.js";
 import { EtcdClient } from "../../../runtime/network/etcd/client.js";
 import { compact } from "../../../runtime/support/defined-properties.js";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
-import { readShape } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import { readShape } from "../../../runtime/cluster/data-folder/cluster-file.js";
 import { runAyes, startAyes } from "../../cli/ayes.js";
 import { pageAfter } from "../../cli/diagram/first-page.js";
 import { silentUrl } from "../../contract/ports.js";

@@ -3,7 +3,7 @@
 import fs from "node:fs";
 import { join } from "node:path";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
-import { draftOf, finishPlacements, place } from "../../../runtime/engines/cluster/maintenance/placement.js";
+import { draftOf, finishPlacements, place } from "../../../runtime/cluster/maintenance/placement.js";
 import { open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { contains, t } from "../../tap.js";

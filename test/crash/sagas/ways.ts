@@ -7,7 +7,7 @@ import { Client, Pool, type PoolConfig } from "pg";
 import { postgres, type ReturningStore } from "../../../runtime/client.js";
 import { freePorts } from "../../contract/ports.js";
 import { defaultDeadlines } from "../../fixture.js";
-import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
+import { inCluster, inEtcd, type Shop } from "../../runtime/addons/jobs/shops.js";
 import { PostgresServer } from "../../servers/postgres-server.js";
 import { connectTo, type Place } from "./place.js";
 

@@ -13,7 +13,7 @@ import { disk, s3, type UploadStorage } from "../../../runtime/client.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { join } from "../../fixture.js";
 import { nextRandom } from "../../random.js";
-import { temporaryFolder } from "../../runtime/uploads/scene.js";
+import { temporaryFolder } from "../../runtime/addons/uploads/scene.js";
 import { rounds, sample } from "../../sample.js";
 import { NO_S3, S3_KINDS, type S3Kind, S3Server } from "../../servers/s3-servers.js";
 import type { ServerProcess } from "../../servers/server-process.js";

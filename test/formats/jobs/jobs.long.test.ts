@@ -14,7 +14,7 @@ import { FIXTURES, type Fixture, type Medium } from "./fixtures.js";
 import { expectJobs } from "./plain-jobs.js";
 import { expectSagas } from "./sagas.js";
 import { expectUploads } from "./uploads.js";
-import "../../runtime/jobs/warnings.js";
+import "../../runtime/addons/jobs/warnings.js";
 
 async function expectAll(
   t: Test,

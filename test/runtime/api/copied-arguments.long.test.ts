@@ -10,8 +10,8 @@ import { defaultDeadlines, GENEROUS } from "../../fixture.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
-import { DATABASES } from "../jobs/joined.js";
-import { everywhere, inCluster } from "../jobs/shops.js";
+import { DATABASES } from "../addons/jobs/joined.js";
+import { everywhere, inCluster } from "../addons/jobs/shops.js";
 import * as table from "./argument-table.js";
 
 type Untyped = ReturnType<typeof JSON.parse>;

@@ -3,8 +3,8 @@
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../cli/commands/import/objects.js";
 import { until } from "../../../cli/terminal/polling.js";
+import { LEASE_LOST } from "../../../runtime/addons/databases/jobs/job-tables.js";
 import { AyesError, isTransient, type Why } from "../../../runtime/api/errors.js";
-import { LEASE_LOST } from "../../../runtime/participants/database/jobs/job-tables.js";
 import { readOnly, STANDBY } from "../../../runtime/participants/read-only.js";
 import { defaultDeadlines } from "../../fixture.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";

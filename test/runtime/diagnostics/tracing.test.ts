@@ -2,7 +2,7 @@
 
 import { isTraced } from "../../../runtime/diagnostics/tracing.js";
 import { contains, t } from "../../tap.js";
-import { takeWarning } from "../jobs/warnings.js";
+import { takeWarning } from "../addons/jobs/warnings.js";
 
 t.test("an SDK with an older API causes a warning", async (t) => {
   // This is how another copy of the API registers a tracer provider.

@@ -3,8 +3,8 @@
 import { rangeVersion } from "../../../actors/data/key-order.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Key, Proposal } from "../../../runtime/api/operations.js";
-import { readShape } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
-import { verifyFolder } from "../../../runtime/engines/cluster/maintenance/verify.js";
+import { readShape } from "../../../runtime/cluster/data-folder/cluster-file.js";
+import { verifyFolder } from "../../../runtime/cluster/maintenance/verify.js";
 import { checkKey } from "../../../runtime/validation/keys.js";
 import { openLmdb } from "../../../storage/open-lmdb.js";
 import { connect, meanwhile, open, serve } from "../../fixture.js";

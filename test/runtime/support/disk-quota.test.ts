@@ -2,8 +2,8 @@
 
 import { constants } from "node:os";
 import { diskProblem, localProblem } from "../../../cli/terminal/local-problem.js";
+import { onDisk } from "../../../runtime/addons/folders/layout.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
-import { onDisk } from "../../../runtime/participants/folder/layout.js";
 import { isOutOfSpace } from "../../../storage/system.js";
 import { skipOnWindows } from "../../requirements.js";
 import { t } from "../../tap.js";

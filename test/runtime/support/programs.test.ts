@@ -40,7 +40,7 @@ t.test("every program has a file to begin with", async (t) => {
   for (const entry of [
     "runtime/nodes/hosts/thread-entry.js",
     "runtime/nodes/hosts/process-entry.js",
-    "runtime/engines/cluster/examiner/examiner-entry.js",
+    "runtime/cluster/examiner/examiner-entry.js",
     "cli/main.js",
     "cli/prove/bench/worker.js",
     "cli/prove/simulation/many-worker.js",

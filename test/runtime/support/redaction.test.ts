@@ -8,7 +8,7 @@ import { CLOSED_URL, runAyes } from "../../cli/ayes.js";
 import { connect, open } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { contains, t } from "../../tap.js";
-import { takeWarning } from "../jobs/warnings.js";
+import { takeWarning } from "../addons/jobs/warnings.js";
 
 const REST = `shop:sesame@${new URL(CLOSED_URL).host}/shop`;
 

@@ -4,8 +4,8 @@ import { asAyesError } from "../../../runtime/api/errors.js";
 import { messageOf, reportOf, truncate } from "../../../runtime/support/thrown-values.js";
 import { open } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
+import { takeWarning, warningsWith } from "../addons/jobs/warnings.js";
 import { ODD_VALUES } from "../api/odd-values.js";
-import { takeWarning, warningsWith } from "../jobs/warnings.js";
 
 t.test("odd values become text", async (t) => {
   for (const [name, { make, shows }] of Object.entries(ODD_VALUES)) {

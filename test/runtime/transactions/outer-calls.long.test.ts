@@ -5,8 +5,8 @@ import { deferred } from "../../../runtime/async/deferred.js";
 import type { ReturningStore, StoreTransaction } from "../../../runtime/client.js";
 import { meanwhile, open } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
-import { DATABASES } from "../jobs/joined.js";
-import { everywhere, type Shared } from "../jobs/shops.js";
+import { DATABASES } from "../addons/jobs/joined.js";
+import { everywhere, type Shared } from "../addons/jobs/shops.js";
 
 const REFUSED = { code: "invalid", message: /`t`.*t\.afterCommit/ };
 

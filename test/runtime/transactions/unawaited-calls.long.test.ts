@@ -13,8 +13,8 @@ import type { ReturningCluster, ReturningStore, Transaction } from "../../../run
 import { connect, open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
-import { DATABASES } from "../jobs/joined.js";
-import { everywhere } from "../jobs/shops.js";
+import { DATABASES } from "../addons/jobs/joined.js";
+import { everywhere } from "../addons/jobs/shops.js";
 
 type Call = (t: Transaction) => unknown;
 

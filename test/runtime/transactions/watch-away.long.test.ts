@@ -3,7 +3,7 @@
 import { until } from "../../../cli/terminal/polling.js";
 import { GENEROUS, open } from "../../fixture.js";
 import { t } from "../../tap.js";
-import { QUICK } from "../engines/cluster/maintenance/damaged-cluster.js";
+import { QUICK } from "../cluster/maintenance/damaged-cluster.js";
 
 t.test("compacted under writes", async (t) => {
   const cluster = await open({ temporary: true, membership: "up-set", settings: QUICK });

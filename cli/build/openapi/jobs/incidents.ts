@@ -1,10 +1,10 @@
 /** Describes the routes for incidents in queues. */
 
 import { z } from "@hono/zod-openapi";
+import { WAITING_KINDS } from "../../../../runtime/addons/jobs/job-store.js";
+import { BULK_ACTIONS } from "../../../../runtime/addons/jobs/selection/summary.js";
+import { JOB_STATES } from "../../../../runtime/addons/jobs/validation.js";
 import { LIMITS } from "../../../../runtime/api/limits.js";
-import { WAITING_KINDS } from "../../../../runtime/jobs/job-store.js";
-import { BULK_ACTIONS } from "../../../../runtime/jobs/selection/summary.js";
-import { JOB_STATES } from "../../../../runtime/jobs/validation.js";
 import { BAD, DOWN, json, LATE, type Operations, Problem } from "../schemas.js";
 import { FollowedFailures, Matching, Queue, QueuePath, Time } from "./schemas.js";
 

@@ -1,11 +1,11 @@
 /** Describes the routes for jobs. */
 
 import { z } from "@hono/zod-openapi";
+import { WAITING_KINDS } from "../../../../runtime/addons/jobs/job-store.js";
+import { DEFAULT_RESULT_MS } from "../../../../runtime/addons/jobs/policy.js";
+import { MAX_WAIT_MS } from "../../../../runtime/addons/jobs/tickets.js";
+import { JOB_STATES } from "../../../../runtime/addons/jobs/validation.js";
 import { LIMITS } from "../../../../runtime/api/limits.js";
-import { WAITING_KINDS } from "../../../../runtime/jobs/job-store.js";
-import { DEFAULT_RESULT_MS } from "../../../../runtime/jobs/policy.js";
-import { MAX_WAIT_MS } from "../../../../runtime/jobs/tickets.js";
-import { JOB_STATES } from "../../../../runtime/jobs/validation.js";
 import {
   BAD,
   Bytes,

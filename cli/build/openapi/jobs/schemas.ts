@@ -1,7 +1,7 @@
 /** Jobs, their steps and their queues, as the OpenAPI document describes them. */
 
 import { z } from "@hono/zod-openapi";
-import { JOB_STATES } from "../../../../runtime/jobs/validation.js";
+import { JOB_STATES } from "../../../../runtime/addons/jobs/validation.js";
 import { Bytes, Json } from "../schemas.js";
 
 export const Queue = z.string().meta({ description: "The name of a queue.", example: "mails" });

@@ -1,8 +1,8 @@
 /** What operators do with jobs. Each action asks first, and says what it will cause. */
 
+import type { ScheduleStatus } from "../../../../runtime/addons/jobs/inspection.js";
 import type { FollowedFailure } from "../../../../runtime/api/sagas.js";
 import { isUploadQueue, isWithdrawable } from "../../../../runtime/api/upload-queues.js";
-import type { ScheduleStatus } from "../../../../runtime/jobs/inspection.js";
 import { part, Refusal, tell } from "../../live/ask.js";
 import { may } from "../../live/session.js";
 import { many } from "../../parts/amounts.js";

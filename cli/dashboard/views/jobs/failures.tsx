@@ -1,8 +1,8 @@
 /** The chart of a queue's completions and failures, and its failures by cause. */
 
 import { useMemo, useRef } from "preact/hooks";
-import type { Activity, Cause, Causes } from "../../../../runtime/jobs/observability/failures.js";
-import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
+import type { Activity, Cause, Causes } from "../../../../runtime/addons/jobs/observability/failures.js";
+import type { QueueOverview } from "../../../../runtime/addons/jobs/overview.js";
 import { ask, part } from "../../live/ask.js";
 import { countText, many } from "../../parts/amounts.js";
 import { Plot } from "../../parts/plot.js";

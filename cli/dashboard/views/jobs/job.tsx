@@ -1,8 +1,8 @@
 /** The page of a job: what it is doing, what an operator can do about that, its timeline and its data. */
 
 import type { ComponentChildren } from "preact";
+import { hasExpiredLease } from "../../../../runtime/addons/jobs/job-status.js";
 import { isUploadQueue } from "../../../../runtime/api/upload-queues.js";
-import { hasExpiredLease } from "../../../../runtime/jobs/job-status.js";
 import { listed } from "../../../../runtime/support/text.js";
 import { usePolled } from "../../live/polled.js";
 import { may } from "../../live/session.js";

@@ -1,6 +1,6 @@
 /** The entry of the pages for jobs, and the table of all queues. */
 
-import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
+import type { QueueOverview } from "../../../../runtime/addons/jobs/overview.js";
 import { usePolled } from "../../live/polled.js";
 import { countText, many } from "../../parts/amounts.js";
 import { Cell } from "../../parts/cell.js";

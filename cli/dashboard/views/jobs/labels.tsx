@@ -1,7 +1,7 @@
 /** Times, states and links, as all pages for jobs show them. */
 
-import { type Status, statusOf } from "../../../../runtime/jobs/job-status.js";
-import type { RecentJobs } from "../../../../runtime/jobs/queue-status.js";
+import { type Status, statusOf } from "../../../../runtime/addons/jobs/job-status.js";
+import type { RecentJobs } from "../../../../runtime/addons/jobs/queue-status.js";
 import { spanText } from "../../../diagram/spans.js";
 import { countText } from "../../parts/amounts.js";
 import { Text } from "../../parts/text.js";

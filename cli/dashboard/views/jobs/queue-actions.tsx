@@ -2,10 +2,10 @@
 
 import { type Signal, signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
+import type { BulkAction } from "../../../../runtime/addons/jobs/selection/summary.js";
 import type { JobFilter } from "../../../../runtime/api/queues.js";
 import type { FollowedFailure } from "../../../../runtime/api/sagas.js";
 import { isUploadQueue } from "../../../../runtime/api/upload-queues.js";
-import type { BulkAction } from "../../../../runtime/jobs/selection/summary.js";
 import { part, type Refusal, tell } from "../../live/ask.js";
 import { countText, many } from "../../parts/amounts.js";
 import { confirm } from "../../parts/confirm.js";

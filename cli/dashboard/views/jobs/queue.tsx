@@ -1,8 +1,8 @@
 /** The page of a queue: its throughput and waiting time, and its jobs by state. */
 
 import { useState } from "preact/hooks";
+import type { QueueOverview } from "../../../../runtime/addons/jobs/overview.js";
 import type { JobCounts } from "../../../../runtime/api/jobs.js";
-import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
 import { ask, part } from "../../live/ask.js";
 import { countText } from "../../parts/amounts.js";
 import { hrefOf, route } from "../../parts/route.js";

@@ -1,9 +1,9 @@
 /** What the pages for jobs read from the HTTP API, and their addresses. */
 
 import { signal } from "@preact/signals";
+import type { Activity } from "../../../../runtime/addons/jobs/observability/failures.js";
+import type { QueueOverview } from "../../../../runtime/addons/jobs/overview.js";
 import type { JobInfo } from "../../../../runtime/api/jobs.js";
-import type { Activity } from "../../../../runtime/jobs/observability/failures.js";
-import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
 import { ask, part, Refusal } from "../../live/ask.js";
 import { type Polled, usePolled } from "../../live/polled.js";
 import { hrefOf } from "../../parts/route.js";

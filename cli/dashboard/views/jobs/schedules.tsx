@@ -1,6 +1,6 @@
 /** The cron schedules of one queue or of all queues. */
 
-import type { ScheduleStatus } from "../../../../runtime/jobs/inspection.js";
+import type { ScheduleStatus } from "../../../../runtime/addons/jobs/inspection.js";
 import { ask } from "../../live/ask.js";
 import { usePolled } from "../../live/polled.js";
 import { Alert, Text } from "../../parts/text.js";

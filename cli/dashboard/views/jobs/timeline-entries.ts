@@ -1,8 +1,8 @@
 /** Turns what is stored about a job into the entries of its timeline, in the order in which they happened. */
 
+import { hasExpiredLease, STEP_KINDS, type Status, type Tone } from "../../../../runtime/addons/jobs/job-status.js";
 import type { JobError } from "../../../../runtime/api/jobs.js";
 import type { StepInfo } from "../../../../runtime/api/sagas.js";
-import { hasExpiredLease, STEP_KINDS, type Status, type Tone } from "../../../../runtime/jobs/job-status.js";
 import { CANCELLED_BY_HANDLER } from "../../../../runtime/support/job-reasons.js";
 import { clockText, jobStatusOf } from "./labels.js";
 import type { ShownJob } from "./requests.js";

@@ -1,7 +1,7 @@
 /** What the first page says about queues that are failing, paused or blocked, with their charts and causes. */
 
-import type { Activity } from "../../../../runtime/jobs/observability/failures.js";
-import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
+import type { Activity } from "../../../../runtime/addons/jobs/observability/failures.js";
+import type { QueueOverview } from "../../../../runtime/addons/jobs/overview.js";
 import { spanText } from "../../../diagram/spans.js";
 import { many } from "../../parts/amounts.js";
 import type { Headline } from "../headline.js";

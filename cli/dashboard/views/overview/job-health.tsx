@@ -1,7 +1,7 @@
 /** What the first page says about jobs, in every engine: dead-lettered jobs by name, expired leases, and queues that no worker serves. */
 
+import type { QueueOverview } from "../../../../runtime/addons/jobs/overview.js";
 import type { JobInfo } from "../../../../runtime/api/jobs.js";
-import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
 import { listed } from "../../../../runtime/support/text.js";
 import { spanText } from "../../../diagram/spans.js";
 import type { Refusal } from "../../live/ask.js";

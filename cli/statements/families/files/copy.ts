@@ -1,11 +1,11 @@
 /** Copies files between this computer and a cluster, or within it. Paths of the cluster begin with `ayes:`. */
 
 import { basename, join, posix } from "node:path";
+import { systemRefusal } from "../../../../runtime/addons/folders/disk-names.js";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileStat } from "../../../../runtime/api/files.js";
 import type { FileOperation } from "../../../../runtime/api/operations.js";
-import { systemRefusal } from "../../../../runtime/participants/folder/disk-names.js";
 import { textbookOn } from "../../../../runtime/transactions/textbook.js";
 import { Problem } from "../../../terminal/problem.js";
 import { changeFiles, filesBelow, prefixOf } from "./change.js";

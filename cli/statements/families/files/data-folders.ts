@@ -19,7 +19,7 @@ export async function requireNoLiveData(root: string, paths: readonly string[]):
       if (VITAL.test(basename(place))) folders.add(dirname(place));
   }
   for (const folder of [...folders].filter((one) => existsSync(join(one, "nodes")))) {
-    const { holderText, ownerOf } = await import("../../../../runtime/engines/cluster/data-folder/lock-file.js");
+    const { holderText, ownerOf } = await import("../../../../runtime/cluster/data-folder/lock-file.js");
     // `ownerOf` throws for a mere copy of a folder that is in use.
     const holder = tryOr(undefined, () => ownerOf(folder));
     if (!holder) continue;

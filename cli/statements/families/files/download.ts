@@ -2,11 +2,11 @@
 
 import { rm } from "node:fs/promises";
 import { basename, dirname } from "node:path";
+import type { Alias } from "../../../../runtime/addons/folders/disk-names.js";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileReading, FileStat } from "../../../../runtime/api/files.js";
 import { eachOf } from "../../../../runtime/async/each-of.js";
-import type { Alias } from "../../../../runtime/participants/folder/disk-names.js";
 import { Problem } from "../../../terminal/problem.js";
 import { type Files, filesBelow, listFiles } from "./change.js";
 import { type Skipped, walk } from "./folder.js";

@@ -2,7 +2,7 @@
 
 import { readdir } from "node:fs/promises";
 import { join, posix } from "node:path";
-import { isOwnName } from "../../../../runtime/participants/folder/layout.js";
+import { isOwnName } from "../../../../runtime/addons/folders/layout.js";
 import { onDisk } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
 import { type LocalEntry, lookAt, requireForeign } from "./ordinary.js";

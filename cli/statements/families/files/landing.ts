@@ -4,17 +4,12 @@ import { createHash } from "node:crypto";
 import { constants } from "node:fs";
 import { access, lstat, mkdir, mkdtemp, open, readdir, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { takeOver } from "../../../../runtime/addons/folders/attributes.js";
+import { type Alias, aliasesIn, systemRefusal, uncreatable } from "../../../../runtime/addons/folders/disk-names.js";
+import { parentsOf } from "../../../../runtime/addons/folders/plain-file.js";
+import { Spellings } from "../../../../runtime/addons/folders/spellings.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileReading } from "../../../../runtime/api/files.js";
-import { takeOver } from "../../../../runtime/participants/folder/attributes.js";
-import {
-  type Alias,
-  aliasesIn,
-  systemRefusal,
-  uncreatable,
-} from "../../../../runtime/participants/folder/disk-names.js";
-import { parentsOf } from "../../../../runtime/participants/folder/plain-file.js";
-import { Spellings } from "../../../../runtime/participants/folder/spellings.js";
 import { asideIn, fileReplaced, ignoreHeld, retryHeld } from "../../../../storage/system.js";
 import { localProblem, onDisk, partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { constants, type Stats } from "node:fs";
 import { type FileHandle, lstat, open } from "node:fs/promises";
 import { join, resolve, sep } from "node:path";
-import { isOwnName, MARK_FILE } from "../../../../runtime/participants/folder/layout.js";
+import { isOwnName, MARK_FILE } from "../../../../runtime/addons/folders/layout.js";
 import { localProblem, onDisk } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
 

@@ -1,9 +1,9 @@
 /** Uploads files of this computer: one, or all of a folder in one transaction. */
 
+import { parentsOf } from "../../../../runtime/addons/folders/plain-file.js";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileOperation } from "../../../../runtime/api/operations.js";
-import { parentsOf } from "../../../../runtime/participants/folder/plain-file.js";
 import { checkPath } from "../../../../runtime/validation/file-paths.js";
 import { partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";

@@ -1,7 +1,7 @@
 /** Serves the past of a cluster to the dashboard, read-only. */
 
 import type { Status } from "../../../api/cluster/status.js";
-import type { History, Past, PastValue } from "../../../engines/cluster/history/types.js";
+import type { History, Past, PastValue } from "../../../cluster/history/types.js";
 import { plainApp } from "../app.js";
 import { ok, valueBody } from "../protocol/answers.js";
 import { keysIn } from "../protocol/query-keys.js";

@@ -2,6 +2,7 @@
 
 import { stream } from "hono/streaming";
 import type { StreamingApi } from "hono/utils/stream";
+import { chunksOf } from "../../../addons/jobs/key-requests.js";
 import type { ReturningCluster } from "../../../api/cluster/cluster.js";
 import { AyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
@@ -14,7 +15,6 @@ import type {
   SnapshotQuery,
   SnapshotScan,
 } from "../../../api/reads.js";
-import { chunksOf } from "../../../jobs/key-requests.js";
 import { compact } from "../../../support/defined-properties.js";
 import { selectsAll } from "../../../validation/deletions.js";
 import { mustBe } from "../../../validation/expectations.js";

@@ -3,7 +3,7 @@
 import { stream } from "hono/streaming";
 import type { ReturningCluster } from "../../../api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../api/cluster/recording.js";
-import { lineOf } from "../../../engines/cluster/tracing/recording-format.js";
+import { lineOf } from "../../../cluster/tracing/recording-format.js";
 import { noteStream } from "../http-traffic.js";
 import { handOver, shareOf } from "../protocol/counted-stream.js";
 import { type Request, readObject } from "../protocol/request.js";

@@ -4,13 +4,13 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { Pool } from "pg";
 import { poll } from "../../../../cli/terminal/polling.js";
+import { nameOf } from "../../../../runtime/addons/databases/branch-name.js";
 import { postgres, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { nameOf } from "../../../../runtime/participants/database/branch-name.js";
 import { connect, join } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
-import "../../../runtime/jobs/warnings.js";
+import "../../../runtime/addons/jobs/warnings.js";
 import {
   type Ask,
   checkReadOnly,

@@ -8,7 +8,7 @@ import { SETTINGS } from "../../../../actors/waits/timeouts.js";
 import { SimulatedCluster } from "../../../../cli/prove/simulation/cluster.js";
 import { FAIR_WEATHER } from "../../../../cli/prove/simulation/network.js";
 import { Random } from "../../../../cli/prove/simulation/random.js";
-import { Backlogs } from "../../../../runtime/engines/cluster/routing/backlogs.js";
+import { Backlogs } from "../../../../runtime/cluster/routing/backlogs.js";
 import { seed } from "../../../sample.js";
 import { t } from "../../../tap.js";
 

@@ -4,7 +4,7 @@ import type { EtcdUrl, Result, ReturningCluster, ReturningStore } from "../../..
 import { connect, join, open, serve } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { type Test, t } from "../../../tap.js";
-import { DATABASES } from "../../jobs/joined.js";
+import { DATABASES } from "../../addons/jobs/joined.js";
 
 /** A cluster, as the application that has opened it and as one that has connected to it. */
 export async function served(t: Test) {

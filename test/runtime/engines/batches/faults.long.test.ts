@@ -3,8 +3,8 @@
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
+import { lockAll } from "../../../../runtime/addons/databases/postgres/keys/advisory-locks.js";
 import { mysql, postgres, type ReturningStore } from "../../../../runtime/client.js";
-import { lockAll } from "../../../../runtime/participants/postgres/keys/advisory-locks.js";
 import { connect, join } from "../../../fixture.js";
 import { BreakpointProxy } from "../../../servers/breakpoint-proxy.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";

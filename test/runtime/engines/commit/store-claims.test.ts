@@ -1,8 +1,8 @@
 /** A store decides for the replicas (STORE1): what the cluster tells its program, and people when that program is gone. */
 
 import { until } from "../../../../cli/terminal/polling.js";
+import { StoreClaims } from "../../../../runtime/cluster/commit/last-resource-decisions.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { StoreClaims } from "../../../../runtime/engines/cluster/commit/last-resource-decisions.js";
 import { open, settled } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 

@@ -1,8 +1,8 @@
 /** Opens a database or etcd by its URL, in a child process of a test. */
 
-import { openSqlEngine } from "../../../../runtime/engines/sql/engine.js";
+import { sqlite } from "../../../../runtime/addons/databases/sqlite/index.js";
+import { openSqlEngine } from "../../../../runtime/addons/sql/engine.js";
 import { openEngine } from "../../../../runtime/open-url.js";
-import { sqlite } from "../../../../runtime/participants/sqlite/index.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { openSqlite } from "../../../servers/sqlite-file.js";
 

@@ -6,7 +6,7 @@ import type { Result } from "../../../../runtime/api/operations.js";
 import type { Transaction } from "../../../../runtime/api/transactions.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { facadeOf } from "../../../../runtime/async/handled-promises.js";
-import { openCluster } from "../../../../runtime/engines/cluster/open.js";
+import { openCluster } from "../../../../runtime/cluster/open.js";
 import type { Engine } from "../../../../runtime/engines/engine.js";
 import { persist } from "../../../../runtime/engines/retries.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";

@@ -2,7 +2,7 @@
 
 import { until } from "../../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
-import { changeTokens, readTokens } from "../../../../runtime/engines/cluster/data-folder/token-file.js";
+import { changeTokens, readTokens } from "../../../../runtime/cluster/data-folder/token-file.js";
 import { connect } from "../../../fixture.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { type Test, t } from "../../../tap.js";

@@ -10,7 +10,7 @@ import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.j
 import { defaultDeadlines } from "../../../fixture.js";
 import { sample } from "../../../sample.js";
 import { type Test, t } from "../../../tap.js";
-import { fileOf, QUICK } from "../../engines/cluster/maintenance/damaged-cluster.js";
+import { fileOf, QUICK } from "../../cluster/maintenance/damaged-cluster.js";
 
 type Orders = {
   failing: readonly string[];

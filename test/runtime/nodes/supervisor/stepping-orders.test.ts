@@ -4,8 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
-import { reasonOf } from "../../engines/cluster/validators/people.js";
-import { COMMITTED, opened } from "../../engines/cluster/validators/ruled-cluster.js";
+import { reasonOf } from "../../cluster/validators/people.js";
+import { COMMITTED, opened } from "../../cluster/validators/ruled-cluster.js";
 import { holds, idOf, letGo, lockedAt } from "./steps.js";
 
 t.test("one transaction stands, others pass", async (t) => {

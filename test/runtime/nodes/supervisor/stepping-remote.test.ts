@@ -10,7 +10,7 @@ import { viewOf } from "../../../../cli/terminal/view.js";
 import { settled } from "../../../fixture.js";
 import { timeLimit } from "../../../limits.js";
 import { startsWith, t } from "../../../tap.js";
-import { COMMITTED } from "../../engines/cluster/validators/ruled-cluster.js";
+import { COMMITTED } from "../../cluster/validators/ruled-cluster.js";
 import { linked } from "../../engines/remote/link-session.js";
 import { CHAOS, HttpSession } from "../../server/http/http-session.js";
 

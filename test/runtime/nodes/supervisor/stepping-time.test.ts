@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import { t } from "../../../tap.js";
-import { COMMITTED, opened } from "../../engines/cluster/validators/ruled-cluster.js";
+import { COMMITTED, opened } from "../../cluster/validators/ruled-cluster.js";
 import { heldAt, holds, idOf, kindsIn, letGo } from "./steps.js";
 
 t.test("the coordinator dies while a vote is held: in doubt, until it is back", async (t) => {

@@ -2,7 +2,7 @@
 
 import { sample } from "../../../sample.js";
 import { t } from "../../../tap.js";
-import { COMMITTED, opened } from "../../engines/cluster/validators/ruled-cluster.js";
+import { COMMITTED, opened } from "../../cluster/validators/ruled-cluster.js";
 import { holds, kindsIn, letGo, lockedAt } from "./steps.js";
 
 for (const hosts of sample(["threads", "processes"] as const)) {

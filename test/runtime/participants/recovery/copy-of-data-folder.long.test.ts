@@ -8,9 +8,9 @@ import { isHeld, open } from "../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
-import { takeWarning } from "../../jobs/warnings.js";
-import { Scene } from "../../uploads/scene.js";
-import { status, text } from "../folder/deployed-folder.js";
+import { status, text } from "../../addons/folders/deployed-folder.js";
+import { takeWarning } from "../../addons/jobs/warnings.js";
+import { Scene } from "../../addons/uploads/scene.js";
 
 const openAt = (data: string, more = {}): Promise<ReturningCluster> =>
   open({ data, replicas: 1, log: () => undefined, ...more });

@@ -13,8 +13,8 @@ import type { PostgresServer } from "../../../servers/postgres-server.js";
 import { type Database, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
-import { takeWarning } from "../../jobs/warnings.js";
-import { jobsOf, Scene } from "../../uploads/scene.js";
+import { takeWarning } from "../../addons/jobs/warnings.js";
+import { jobsOf, Scene } from "../../addons/uploads/scene.js";
 import { type DecisionLog, openShop, type Place, participantsAt } from "./copied-shop.js";
 import type { Sale } from "./dying-shop.js";
 

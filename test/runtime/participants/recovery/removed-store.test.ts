@@ -3,7 +3,7 @@
 import { Pool } from "pg";
 import { postgres } from "../../../../runtime/client.js";
 import { openAsCluster } from "../../../../runtime/open-url.js";
-import { committedText } from "../../../../runtime/participants/database/decision-rows.js";
+import { committedText } from "../../../../runtime/participants/decision-rows.js";
 import { join } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { contains, t } from "../../../tap.js";

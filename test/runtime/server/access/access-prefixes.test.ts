@@ -5,7 +5,7 @@ import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.j
 import type { Key } from "../../../../runtime/api/operations.js";
 import { connect } from "../../../fixture.js";
 import { t } from "../../../tap.js";
-import { COMMITTED } from "../../engines/cluster/validators/ruled-cluster.js";
+import { COMMITTED } from "../../cluster/validators/ruled-cluster.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 const guarded = await GuardedCluster.start();

@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
-import { tokensPath } from "../../../../runtime/engines/cluster/data-folder/token-file.js";
+import { tokensPath } from "../../../../runtime/cluster/data-folder/token-file.js";
 import { readCertificates, renewableCertificates } from "../../../../runtime/network/certificates.js";
 import { peerOf } from "../../../../runtime/network/tls-peer.js";
 import { addToken, allowAnonymous, removeToken } from "../../../../runtime/server/access/token-desk.js";

@@ -6,7 +6,7 @@ import { readdirSync, rmSync, statSync } from "node:fs";
 import { type AddressInfo, createServer, connect as dial } from "node:net";
 import { networkInterfaces } from "node:os";
 import { promisify } from "node:util";
-import { tokensPath } from "../../../../runtime/engines/cluster/data-folder/token-file.js";
+import { tokensPath } from "../../../../runtime/cluster/data-folder/token-file.js";
 import { LINK_NAME, LINK_PATH } from "../../../../runtime/engines/remote/wire-format.js";
 import { LINE_NAME, LINE_PATH, type Line } from "../../../../runtime/network/connection.js";
 import { canNameUsers, LocalUsers } from "../../../../runtime/server/access/local-users.js";

@@ -3,17 +3,17 @@
 import { once } from "node:events";
 import { request } from "node:http";
 import { until } from "../../../../cli/terminal/polling.js";
+import { JOB_METRICS } from "../../../../runtime/addons/jobs/metrics.js";
+import { ATTEMPT_METRICS } from "../../../../runtime/addons/jobs/observability/attempt-meter.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
-import { JOB_METRICS } from "../../../../runtime/jobs/metrics.js";
-import { ATTEMPT_METRICS } from "../../../../runtime/jobs/observability/attempt-meter.js";
 import { STORE_METRICS } from "../../../../runtime/participants/recovery/metrics.js";
 import { listenFirst } from "../../../../runtime/server/http/server.js";
 import { textOf } from "../../../documents/pages.js";
 import { open } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
-import { readExposition, sumOf } from "../../engines/cluster/exposed.js";
+import { readExposition, sumOf } from "../../cluster/exposed.js";
 
 t.test("from before there is a cluster until after it", async (t) => {
   const data = temporaryFolder(t);

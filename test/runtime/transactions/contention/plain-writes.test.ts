@@ -3,7 +3,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Result, ReturningCluster } from "../../../../runtime/client.js";
-import { openCluster } from "../../../../runtime/engines/cluster/open.js";
+import { openCluster } from "../../../../runtime/cluster/open.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { WriteOrder } from "../../../../runtime/transactions/contention/write-order.js";
 import { connect, open, serve } from "../../../fixture.js";

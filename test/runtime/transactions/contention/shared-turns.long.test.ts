@@ -5,7 +5,7 @@ import pg from "pg";
 import type { Place } from "../../../../runtime/api/cluster/turns.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { postgres, type ReturningStore } from "../../../../runtime/client.js";
-import { TurnService } from "../../../../runtime/engines/cluster/key-queues/turn-service.js";
+import { TurnService } from "../../../../runtime/cluster/key-queues/turn-service.js";
 import { TurnTaking } from "../../../../runtime/transactions/contention/turn-taking.js";
 import { connect, join, open, serve } from "../../../fixture.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";

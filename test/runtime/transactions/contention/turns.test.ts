@@ -2,7 +2,7 @@
 
 import type { Place } from "../../../../runtime/api/cluster/turns.js";
 import type { ReadResult, ReturningCluster, Transaction } from "../../../../runtime/client.js";
-import { TurnService } from "../../../../runtime/engines/cluster/key-queues/turn-service.js";
+import { TurnService } from "../../../../runtime/cluster/key-queues/turn-service.js";
 import { restricted } from "../../../../runtime/server/access/restricted.js";
 import { TurnTaking } from "../../../../runtime/transactions/contention/turn-taking.js";
 import { connect, open, serve } from "../../../fixture.js";

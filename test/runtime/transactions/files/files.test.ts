@@ -9,7 +9,7 @@ import { mock } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { until } from "../../../../cli/terminal/polling.js";
-import { fromReplicas } from "../../../../runtime/engines/cluster/files/replica-transfers.js";
+import { fromReplicas } from "../../../../runtime/cluster/files/replica-transfers.js";
 import { OpenFiles } from "../../../../runtime/engines/files/open-files.js";
 import { readingOf } from "../../../../runtime/transactions/files/reading.js";
 import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";

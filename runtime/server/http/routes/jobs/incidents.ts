@@ -1,11 +1,11 @@
 /** Routes for an incident: what fails in a queue, pausing that queue, and changing many of its jobs. */
 
+import { BulkRun } from "../../../../addons/jobs/bulk-actions.js";
+import { jobsIn } from "../../../../addons/jobs/jobs.js";
+import { activityOf, causesOf } from "../../../../addons/jobs/observability/failures.js";
+import { BULK_ACTIONS } from "../../../../addons/jobs/selection/summary.js";
+import { checkQueue } from "../../../../addons/jobs/validation.js";
 import { LIMITS } from "../../../../api/limits.js";
-import { BulkRun } from "../../../../jobs/bulk-actions.js";
-import { jobsIn } from "../../../../jobs/jobs.js";
-import { activityOf, causesOf } from "../../../../jobs/observability/failures.js";
-import { BULK_ACTIONS } from "../../../../jobs/selection/summary.js";
-import { checkQueue } from "../../../../jobs/validation.js";
 import { checkChoice, mustBe } from "../../../../validation/expectations.js";
 import { checkInteger, checkMs } from "../../../../validation/numbers.js";
 import { ok } from "../../protocol/answers.js";

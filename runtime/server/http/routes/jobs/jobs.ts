@@ -1,6 +1,5 @@
 /** Routes that send jobs, inspect them, wait for their results, notify them, and run, cancel, retry or remove them. */
 
-import { AyesError } from "../../../../api/errors.js";
 import {
   awaitResult,
   cancel,
@@ -13,10 +12,11 @@ import {
   remove,
   retry,
   runNow,
-} from "../../../../jobs/inspection.js";
-import { overviewOf } from "../../../../jobs/overview.js";
-import { DEFAULT_RESULT_MS } from "../../../../jobs/policy.js";
-import { MAX_WAIT_MS } from "../../../../jobs/tickets.js";
+} from "../../../../addons/jobs/inspection.js";
+import { overviewOf } from "../../../../addons/jobs/overview.js";
+import { DEFAULT_RESULT_MS } from "../../../../addons/jobs/policy.js";
+import { MAX_WAIT_MS } from "../../../../addons/jobs/tickets.js";
+import { AyesError } from "../../../../api/errors.js";
 import { checkChoice, mustBe } from "../../../../validation/expectations.js";
 import { checkMs } from "../../../../validation/numbers.js";
 import { answerToResult, ok } from "../../protocol/answers.js";

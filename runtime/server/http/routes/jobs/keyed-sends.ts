@@ -1,15 +1,15 @@
 /** Sends the job of a request that has the header `Idempotency-Key`. */
 
 import { Hash } from "../../../../../actors/data/hash.js";
+import type { JobRecord, NewJob } from "../../../../addons/jobs/job-store.js";
+import { jobsIn } from "../../../../addons/jobs/jobs.js";
+import { sentKey } from "../../../../addons/jobs/keys/layout.js";
+import { checkNewJob } from "../../../../addons/jobs/validation.js";
 import type { ReturningCluster } from "../../../../api/cluster/cluster.js";
 import type { SendOptions } from "../../../../api/jobs.js";
 import type { Value } from "../../../../api/operations.js";
 import type { FunctionResult } from "../../../../api/transactions.js";
 import { FROM_HEADER, type HeaderKey, idReused } from "../../../../engines/idempotency.js";
-import type { JobRecord, NewJob } from "../../../../jobs/job-store.js";
-import { jobsIn } from "../../../../jobs/jobs.js";
-import { sentKey } from "../../../../jobs/keys/layout.js";
-import { checkNewJob } from "../../../../jobs/validation.js";
 
 /** Resolves with the id of the job. With a token, that is a part of the digest, so that it differs from the id of the record. */
 export async function sendOnce(

@@ -1,6 +1,6 @@
 /** Routes that list, set and remove the schedules of queues. */
 
-import { removeSchedule, schedulesOf, setSchedule } from "../../../../jobs/inspection.js";
+import { removeSchedule, schedulesOf, setSchedule } from "../../../../addons/jobs/inspection.js";
 import { ok } from "../../protocol/answers.js";
 import { BODY_BYTES } from "../../protocol/body.js";
 import { readObject } from "../../protocol/request.js";

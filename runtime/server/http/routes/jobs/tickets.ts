@@ -1,9 +1,15 @@
 /** Routes for workers in any language: they claim jobs, and report with a ticket how each job has ended. */
 
+import { jobBody } from "../../../../addons/jobs/inspection.js";
+import {
+  failTicket,
+  finishTicket,
+  postponeTicket,
+  reportProgress,
+  takeTickets,
+} from "../../../../addons/jobs/tickets.js";
 import { AyesError } from "../../../../api/errors.js";
 import { revivePayload } from "../../../../encoding/payloads.js";
-import { jobBody } from "../../../../jobs/inspection.js";
-import { failTicket, finishTicket, postponeTicket, reportProgress, takeTickets } from "../../../../jobs/tickets.js";
 import { mustBe } from "../../../../validation/expectations.js";
 import { ok } from "../../protocol/answers.js";
 import { BODY_BYTES } from "../../protocol/body.js";

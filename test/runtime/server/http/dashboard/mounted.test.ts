@@ -7,7 +7,7 @@ import { connect, join, open, serve } from "../../../../fixture.js";
 import { NO_SQLITE, openSqlite } from "../../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";
-import "../../../jobs/warnings.js";
+import "../../../addons/jobs/warnings.js";
 import { type Ask, checkReadOnly, checkReads, checkWrites, clientOf, fillShop, type Shop } from "./shop.js";
 
 const SITE = "http://shop.test";
