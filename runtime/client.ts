@@ -108,7 +108,7 @@ export function open(given: OpenOptions | ReturningOptions<OpenOptions> = {}): P
 async function embed({ stores, ...options }: OpenOptions): Promise<EngineStore> {
   requireFsync("open()");
   requireUnbundled();
-  const cluster = await (await import("./cluster/open.js")).openCluster(options);
+  const cluster = await (await import("./open-embedded.js")).openEmbedded(options);
   return clusterWith(cluster, stores, { isAlone: true, log: options.log });
 }
 

@@ -31,14 +31,15 @@ const ORDER: Readonly<Record<string, readonly string[]>> = {
     "network",
     "nodes",
     "participants",
-    "jobs",
     "engines",
-    "uploads",
+    "cluster",
+    "addons",
     "transactions",
     "server",
   ],
   cli: ["diagram", "terminal", "statements", "prove", "lab", "dashboard", "compat", "commands", "build"],
 };
+const CORE = /^(actors|storage|runtime\/(nodes|cluster|engines|participants))\//;
 const LINES_MOST = 400;
 const FUNCTION_LINES_MOST = 50;
 const FILES_MOST = 25;
@@ -202,6 +203,17 @@ t.test("folders of runtime and cli import only from those before them", async (t
   t.same(wrongs(later, ordered), []);
 });
 
+t.test("the core reaches no add-on, not even through a type or a loose file", async (t) => {
+  const reached = new Set(sources.map(({ path }) => path).filter((path) => CORE.test(path)));
+  const imports = new Map(sources.map(({ path, imports }) => [path, imports.map((target) => resolve(path, target))]));
+  for (const path of reached) for (const target of imports.get(path) ?? []) reached.add(target);
+  t.ok(reached.has("runtime/cluster/assembly.ts"));
+  t.same(
+    [...reached].filter((path) => path.startsWith("runtime/addons/")),
+    [],
+  );
+});
+
 t.test("folders that lie side by side import in no circle", async (t) => {
   const imported = new Map<string, Set<string>>();
   for (const { path, imports } of sources.filter(({ path }) => folderOf(path) !== "test")) {
@@ -242,9 +254,9 @@ t.test("protocols do not import each other", async (t) => {
   t.same(wrongs(others, protocols), []);
 });
 
-t.test("only the entry, the URLs and the list of adapters import a database adapter", async (t) => {
+t.test("only the entry and the URLs import a database adapter", async (t) => {
   const adapterOf = (path: string) => /^runtime\/addons\/databases\/(postgres|mysql|sqlite)\//.exec(path)?.[1];
-  const allowed = /^(test\/|runtime\/(client|addons\/databases\/urls|participants\/built-in-adapters)\.ts$)/;
+  const allowed = /^(test\/|runtime\/(client|addons\/databases\/urls)\.ts$)/;
   const foreign = ({ path, imports }: Source) =>
     imports.filter((target) => ![undefined, adapterOf(path)].includes(adapterOf(resolve(path, target))));
   const others = sources.filter(({ path }) => !allowed.test(path));

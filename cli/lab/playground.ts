@@ -101,9 +101,9 @@ export class Playground {
   /** Resolves when every PREPARE is in flight. */
   static async start(protocol: PlaygroundProtocol, isRace = false): Promise<Playground> {
     const writes = isRace ? RACE : ALONE;
-    const { openCluster } = await import("../../runtime/cluster/open.js");
+    const { openEmbedded } = await import("../../runtime/open-embedded.js");
     const { ClusterStore } = await import("../../runtime/transactions/cluster-store.js");
-    const engine = await openCluster({
+    const engine = await openEmbedded({
       temporary: true,
       chaos: true,
       trace: true,

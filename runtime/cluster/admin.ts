@@ -1,7 +1,6 @@
 /** The calls that inspect and operate an embedded cluster. Each goes to its part of the assembly. */
 
 import { setImmediate } from "node:timers/promises";
-import { clusterStatsReader, queueMetrics } from "../addons/jobs/metrics.js";
 import type { Status } from "../api/cluster/status.js";
 import { ENDINGS_TABLE } from "../diagnostics/endings.js";
 import { format, scrape } from "../diagnostics/scrape.js";
@@ -22,7 +21,7 @@ export type Guards = { opened(): Assembly; withChaos(): Assembly };
 export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }: Guards): ClusterAdmin {
   const { tracing, decisions, folders, backups, nodes, inspection, faults } = assembly;
   const status: ClusterAdmin["status"] = async (options) => describeCluster(parts, opened(), options?.quick === true);
-  const queues = clusterStatsReader(() => opened().sharing);
+  const queues = parts.addons.queueMetrics(() => opened().sharing);
   return {
     tracing,
     decisions,
@@ -36,7 +35,7 @@ export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }:
       const text = await opened().metrics.text(await status());
       const own = parts.distance?.certificates;
       const expiries = own ? `${await format(ENDINGS_TABLE, endingsOf(own))}\n` : "";
-      return `${text}\n${expiries}${await scrape({ jobs: queueMetrics(queues) })}`;
+      return `${text}\n${expiries}${await scrape({ jobs: queues() })}`;
     },
     share: () => assembly.sharing.share(),
     locks: () => inspection.locks(),

@@ -3,7 +3,6 @@
 import type { NodeId } from "../../actors/transaction.js";
 import { REMEMBERED_LEAST } from "../../actors/two-phase/variants/by-votes.js";
 import { isFull } from "../../storage/lmdb/space.js";
-import { FolderService } from "../addons/folders/folder-service.js";
 import type { Shape } from "../api/cluster/shape.js";
 import type { Result } from "../api/operations.js";
 import { handled } from "../async/handled-promises.js";
@@ -26,6 +25,7 @@ import { type Deliver, PortTransport } from "../nodes/transport/transport.js";
 import { StoreReports } from "../participants/recovery/reports.js";
 import { VERSION } from "../support/version.js";
 import type { ReadQuestion } from "../validation/reads.js";
+import type { ClusterFolders } from "./addons.js";
 import { Commits } from "./commit/commits.js";
 import { StoreClaims } from "./commit/last-resource-decisions.js";
 import type { ClusterFacts } from "./commit/variant.js";
@@ -122,7 +122,7 @@ export class Assembly {
   readonly sharing: Sharing;
   readonly files: FileService;
   readonly runner: Runner;
-  readonly folders: FolderService;
+  readonly folders: ClusterFolders;
   readonly tracing: Tracer;
   readonly doubt: DoubtService;
   readonly decisions: DecisionService;
@@ -340,8 +340,8 @@ export class Assembly {
     return new DoubtService({ supervisor, faults, requireOpen: checkOpen, stores, readLog, log });
   }
 
-  #foldersOf({ folder, shape, options }: Parts): FolderService {
-    return new FolderService({
+  #foldersOf({ folder, shape, options, addons }: Parts): ClusterFolders {
+    return addons.folders({
       ...{ data: folder, cluster: shape.cluster },
       log: options.log,
       ask: (question) => this.#reads.read(question),

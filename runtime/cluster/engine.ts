@@ -52,7 +52,7 @@ export class EmbeddedEngine implements ClusterEngine {
     this.admin = adminOf(parts, this.#inner, { opened: () => this.#opened, withChaos: () => this.#withChaos });
     this.capabilities = {
       files: files.traffic,
-      folders: parts.distance ? undefined : folders,
+      ...(!parts.distance && folders.capabilities),
       constraints,
       turns,
       count: (...args) => this.#count(...args),

@@ -14,6 +14,7 @@ import { onExit } from "../support/on-exit.js";
 import { TEMPORARY_VARIABLE } from "../support/system-advice.js";
 import { messageOf } from "../support/thrown-values.js";
 import { checkMs } from "../validation/numbers.js";
+import type { Addons } from "./addons.js";
 import {
   checkRegister,
   checkShapeOptions,
@@ -35,28 +36,28 @@ import { prepareRegister, registerPlace } from "./machines/register-setup.js";
 import { requireMounted, requireOneMoment } from "./maintenance/folder-checks.js";
 import { requireOwnStorage } from "./maintenance/location.js";
 
-export async function openCluster(options: OpenOptions): Promise<EmbeddedEngine> {
-  if (options.temporary) return openFolder(options, options.rebuild === true);
+export async function openCluster(options: OpenOptions, addons: Addons): Promise<EmbeddedEngine> {
+  if (options.temporary) return openFolder(options, addons, options.rebuild === true);
   const folder = dataFolder(options.data);
   if (!options.rebuild) {
-    return openFolder(options).catch((error: unknown) => {
+    return openFolder(options, addons).catch((error: unknown) => {
       throw isCoordinatorLost(error, folder, options) ? withRebuildAdvice(error) : error;
     });
   }
-  if (!usedShape(folder)?.machines) return openFolder(options, true);
+  if (!usedShape(folder)?.machines) return openFolder(options, addons, true);
   try {
-    const cluster = await openFolder(options);
+    const cluster = await openFolder(options, addons);
     const says = `nothing was rebuilt, because ${folder} is intact and no participant has found it outdated. Remove --rebuild, so that an unmounted disk is never rebuilt by mistake`;
     options.log?.({ level: "warn", event: "rebuild-unneeded", says });
     return cluster;
   } catch (error) {
     // An outdated folder may list other members than the options, and only the participants know which list is right.
     if (asAyesError(error).code !== "wrong-cluster" && !isCoordinatorLost(error, folder, options)) throw error;
-    return openFolder(options, true);
+    return openFolder(options, addons, true);
   }
 }
 
-async function openFolder(options: OpenOptions, isRebuilt = false): Promise<EmbeddedEngine> {
+async function openFolder(options: OpenOptions, addons: Addons, isRebuilt = false): Promise<EmbeddedEngine> {
   const register = checkSettings(options);
   const { id, certificates } = checkParticipants(options);
   const folder = options.temporary ? temporaryFolder() : dataFolder(options.data);
@@ -79,7 +80,7 @@ async function openFolder(options: OpenOptions, isRebuilt = false): Promise<Embe
     requireSafe(shape.protocol, distance);
     const sockets = options.hosts === "processes" ? await makeSocketFolder(folder) : "";
     if (sockets) cleanUp.unshift(() => removeSocketFolder(sockets));
-    const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, isRebuilt, options, cleanUp });
+    const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, isRebuilt, options, addons, cleanUp });
     await cluster.start();
     trustCopy(folder);
     return cluster;

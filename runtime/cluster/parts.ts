@@ -6,6 +6,7 @@ import type { OpenOptions } from "../api/cluster/open-options.js";
 import type { Shape } from "../api/cluster/shape.js";
 import type { Distance } from "../nodes/hosts/distance.js";
 import type { NodeSpec } from "../nodes/node-spec.js";
+import type { Addons } from "./addons.js";
 import { readRaised } from "./data-folder/raised-position.js";
 import { specsOf } from "./data-folder/specs.js";
 import { patientSettings } from "./machines/options.js";
@@ -21,6 +22,7 @@ export type Parts = {
   /** Whether the folder has just adopted the cluster, so that the coordinator still needs a new log. */
   isRebuilt?: boolean;
   options: OpenOptions;
+  addons: Addons;
   cleanUp: (() => void)[];
 };
 

@@ -1,7 +1,10 @@
 /** Keys that programs write through calls of their own: jobs, and answers of transactions. No scan and no other watch shows them. */
 
-import { HIDDEN_ROWS } from "../../actors/data/key-order.js";
+import { HIDDEN_ROWS, OWN } from "../../actors/data/key-order.js";
 import { decodeComposite, encodeComposite, type KeyPart } from "../api/composite-keys.js";
+
+/** The prefix of the rows in which a cluster keeps the versions of its attached folders. */
+export const FOLDER_ROWS: string = `${OWN}folder/`;
 
 /** The key of these parts, and the prefix of all hidden keys that begin with them. */
 export function hiddenKey(parts: readonly KeyPart[]): string {

@@ -5,15 +5,10 @@
  */
 
 import type { ProtocolName } from "../../actors/transaction.js";
-import type { AttachedFolder } from "../addons/folders/attached-folder.js";
-import type { FolderDraft } from "../addons/folders/draft.js";
-import type { FolderStagings } from "../addons/folders/staging.js";
-import type { JobChange, JobStore, KeyAccess } from "../addons/jobs/job-store.js";
 import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type { Constraining } from "../api/cluster/constraints.js";
 import type { Turns } from "../api/cluster/turns.js";
 import type { Key } from "../api/composite-keys.js";
-import type { Why } from "../api/errors.js";
 import { AyesError } from "../api/errors.js";
 import type { FileTraffic } from "../api/files.js";
 import type { Doubts } from "../api/in-doubt.js";
@@ -21,13 +16,12 @@ import type { Check, Operation, OutcomeAnswer, Result, TransactOptions, Value } 
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { ReturningStore } from "../api/store.js";
 import type { ChangesPage, ChangesQuery } from "../api/watches.js";
-import type { Outages } from "../diagnostics/outages.js";
 import type { Branches } from "../participants/branches.js";
 import type { Coordinator } from "../participants/coordinator.js";
-import type { Voter } from "../participants/two-phase-commit.js";
 import type { ContentOf } from "../validation/file-operations.js";
 import type { CheckedTransaction } from "../validation/transactions.js";
 import { checkTransaction } from "../validation/transactions.js";
+import type { JobCalls } from "./calls/table.js";
 
 /** Each method checks its arguments, and rejects with `closed` after `close()`. `Store` documents the guarantees. */
 export interface Engine {
@@ -43,15 +37,13 @@ export interface Engine {
   close(): Promise<void>;
 }
 
-/** The parts of an engine. Only some engines have the optional parts. */
+/** The parts of an engine. Only some engines have the optional parts. Jobs and attached folders add parts of their own. */
 export type Capabilities = {
   /** The databases and custom participants that `t.join` can enlist. */
   participants?: Coordinator | undefined;
   files: FileTraffic;
   /** For an engine whose connections a transaction function can hold. `current` returns the branches of the function's attempt. */
   functionFiles?: (current: () => Branches | undefined) => FunctionFiles;
-  /** The attached folders that `t.folder` can enlist. */
-  folders?: AttachedFolders | undefined;
   constraints?: Constraining<"return">;
   /** Queues for contended keys. */
   turns?: Turns;
@@ -65,15 +57,8 @@ export type Capabilities = {
   export?: { scope(): Promise<string>; entries(): AsyncIterable<CopiedEntry> };
   /** Whether the tables for keys exist, for an engine that creates them on the first write. */
   hasTables?: () => Promise<boolean>;
-  /** For keys and jobs that are rows in a participant: commits them in that participant's own transaction. */
-  commitInBranch?: (
-    branches: Branches,
-    operations: readonly Operation[],
-    checks: readonly Check[],
-    jobs: readonly JobChange[],
-  ) => Promise<Result>;
-  /** Opens the engine's own job store. Without one, jobs are hidden keys. `outages` receives the failures of background work. */
-  jobStore?: (keys: KeyAccess, outages: Outages) => JobStore;
+  /** For a cluster behind a connection, whose server hands out the jobs. */
+  jobCalls?: JobCalls;
   /** Throws for a transaction that exceeds the engine's limits, so that no participant prepares it. */
   requireFit?: (operations: readonly Operation[], checks: readonly Check[]) => void;
   /** How many operations and checks a batch of writes may have at present. Without it, the engine gets no batches. */
@@ -104,32 +89,6 @@ export type TurnLock = {
 
 /** `expiresAt`: in milliseconds since 1970. The row of a file has `content`, which must be read before the next entry. */
 export type CopiedEntry = { key: Key; value: Value; expiresAt?: number; content?: AsyncIterable<Uint8Array> };
-
-/** The votes of folders, and a `transact` that adds their rows to the cluster's transaction `txn`. */
-export type FolderPart = {
-  txn: string;
-  voters: readonly Voter[];
-  send: Engine["transact"];
-  /** Why the transaction did not get its turn at the folders. It must not commit then. */
-  refusal?: Why;
-  /** Ends the turn. It must be called when the commit has ended in any way. */
-  leave(): void;
-};
-
-/** How long a transaction may wait for its turn at folders, if a commit there takes `serviceMs`. */
-export type FolderPatience = { patienceMs(serviceMs: number): number; signal?: AbortSignal | undefined };
-
-/** The id of a transaction, if it has one already, or else its protocol. */
-export type About = { txn?: string | undefined; protocol?: ProtocolName | undefined };
-
-/** The folders that are attached to a cluster, as transaction functions use them. */
-export interface AttachedFolders {
-  /** Throws `not-found`. */
-  of(name: unknown): AttachedFolder;
-  partOf(drafts: readonly FolderDraft[], about: About & FolderPatience): Promise<FolderPart>;
-  /** Deletes the staged files of a function that has ended, except those of prepared transactions. */
-  release(stagings: FolderStagings): Promise<unknown> | undefined;
-}
 
 type OfEveryCluster = "files" | "constraints" | "turns" | "count" | "listKeys";
 

@@ -1,6 +1,5 @@
 /** The branches of one attempt of a transaction function: it begins them, and hands them to a commit or rolls them back. */
 
-import { type KeyBranch, keyBranchOf, tablesOf } from "../addons/databases/adapter.js";
 import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError, reasonOf, type Why } from "../api/errors.js";
 import type {
@@ -23,6 +22,7 @@ import { LastResource } from "./last-resource.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./member.js";
 import { AdapterBranch } from "./sql-branch/branch.js";
+import { type KeyBranch, keyBranchOf } from "./sql-branch/key-branch.js";
 import type { Gate } from "./sql-branch/statement-gate.js";
 import type { Voter } from "./two-phase-commit.js";
 import { endAll, TwoPhaseCommit } from "./two-phase-commit.js";
@@ -180,7 +180,7 @@ export class Branches {
   get shortage(): Why | undefined {
     const name = [...this.#begun.keys()].find((name) => this.coordinator.isExhausted(name));
     if (name === undefined) return undefined;
-    const isSingle = tablesOf(this.coordinator.known(name)?.decider)?.isSingle ?? false;
+    const isSingle = this.coordinator.known(name)?.decider?.keys?.isSingle ?? false;
     return errors.poolExhausted(this.coordinator.labelOf(name), isSingle, performance.now() - this.#startedAt);
   }
 

@@ -1,7 +1,5 @@
 /** The list of the database adapters, for code that is not about one database. A new adapter adds itself here. */
 
-import { POOL_CLOSED as MYSQL_POOL_CLOSED } from "../addons/databases/mysql/errors.js";
-import { POOL_CLOSED as POSTGRES_POOL_CLOSED } from "../addons/databases/postgres/errors.js";
 import { AyesError } from "../api/errors.js";
 
 export const ADAPTERS = {
@@ -10,8 +8,15 @@ export const ADAPTERS = {
   example: "postgres(pool)",
   products: "PostgreSQL, MariaDB, MySQL or SQLite",
   /** The messages of closed pools. A custom participant that uses one of these drivers throws them too. */
-  poolClosed: [POSTGRES_POOL_CLOSED, MYSQL_POOL_CLOSED] as readonly RegExp[],
+  poolClosed: [/calling end on the pool/i, /PGlite is closed/i, /pool is closed/i] as readonly RegExp[],
 };
+
+/** What a commit asks an adapter for, beyond the public `Decider`. A custom participant has none of it. */
+export interface AdapterParts {
+  readonly keys?: { readonly isSingle?: boolean };
+  readonly connections?: { readonly openTransactions?: { warn?: ((says: string) => void) | undefined } };
+  readonly layout?: { check(): Promise<readonly string[]> };
+}
 
 /** Refuses a database that speaks the protocol of a supported one, and would give wrong answers about keys. */
 export function unsupported(database: string, reason: string): AyesError {

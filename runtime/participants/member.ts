@@ -1,7 +1,5 @@
 /** The stores of a program, and what each does in transactions: one that can promise promises, any other one decides. */
 
-import type { DecidingAdapter } from "../addons/databases/adapter.js";
-import { layoutOf } from "../addons/databases/layout.js";
 import { AyesError, asAyesError, sentences } from "../api/errors.js";
 import type { Log, LogEntry } from "../api/log.js";
 import type { CustomParticipant, Decider, Finding, Stores } from "../api/participants.js";
@@ -12,7 +10,7 @@ import { type WarningCode, warnOnce } from "../diagnostics/warnings.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { checkName } from "../validation/names.js";
-import { ADAPTERS } from "./built-in-adapters.js";
+import { ADAPTERS, type AdapterParts } from "./built-in-adapters.js";
 import { MissingTable } from "./decision-rows.js";
 import { factsOf, named, namedError } from "./error-labels.js";
 
@@ -36,7 +34,7 @@ export class Member {
   /** The store as one that promises, unless it was made to decide. */
   readonly participant: CustomParticipant<unknown> | undefined;
   /** The store as one that decides, if it can. */
-  readonly decider: Decider<unknown> | undefined;
+  readonly decider: (Decider<unknown> & AdapterParts) | undefined;
   /** The transactions and reads that wait for a connection of its pool. */
   readonly poolQueue = new Admission(POOL_QUEUE_SLOTS, { maxRequests: Number.POSITIVE_INFINITY });
   /** How long the transactions that have waited for a connection then hold it. */
@@ -59,7 +57,7 @@ export class Member {
     // The command line calls its only database "database".
     this.label = name === kind ? `the ${kind}` : `${kind} ${JSON.stringify(name)}`;
     this.#options = options;
-    const open = (this.decider as Partial<DecidingAdapter<unknown>> | undefined)?.connections?.openTransactions;
+    const open = this.decider?.connections?.openTransactions;
     if (open) open.warn = (says) => this.#warn("store-open-transaction", "AYES_CLIENT", says);
   }
 
@@ -132,7 +130,7 @@ export class Member {
 
   async #checkLayout(): Promise<string[]> {
     try {
-      return [...((await layoutOf(this.decider)?.check()) ?? [])];
+      return [...((await this.decider?.layout?.check()) ?? [])];
     } catch (error) {
       throw namedError(this.label, error);
     }

@@ -1,13 +1,13 @@
 /** The branch of a participant as it votes and ends: within the deadline, and with its steps noted for the trace. */
 
-import type { KeyBranch } from "../addons/databases/adapter.js";
-import { keyBranchOf } from "../addons/databases/adapter.js";
 import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError } from "../api/errors.js";
 import type { CustomBranch, Ending } from "../api/participants.js";
 import { TIMED_OUT, within, withinOrThrow } from "../async/deadline.js";
 import { withinText } from "./error-labels.js";
 import { PreparingBranch } from "./sql-branch/branch.js";
+import type { KeyBranch } from "./sql-branch/key-branch.js";
+import { keyBranchOf } from "./sql-branch/key-branch.js";
 import { prepareBranch, type Vote } from "./vote.js";
 
 /** A participant that does not end its branch within this time is left to recovery. */

@@ -1,11 +1,13 @@
 /** Commits an attempt of a transaction function: chooses the commit path by what the function has enlisted. */
 
+import type { FolderPart } from "../addons/folders/capabilities.js";
 import { commitWithFolders } from "../addons/folders/folders-only.js";
+import type { JobCapabilities } from "../addons/jobs/capabilities.js";
 import type { Operation, Result } from "../api/operations.js";
 import { commitDecidedForCluster } from "../engines/commit/database-decides-for-cluster.js";
 import { commitDecidedByEngine } from "../engines/commit/engine-decides.js";
 import type { AttemptKeys } from "../engines/commit/engine-part.js";
-import type { Engine, FolderPart } from "../engines/engine.js";
+import type { Engine } from "../engines/engine.js";
 import { persist } from "../engines/retries.js";
 import type { Ended } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";
@@ -45,7 +47,7 @@ export class AttemptCommit {
     const { operations, options } = this;
     const branches = all?.isUsed ? all : undefined;
     const commitAlone = () => this.#commitAlone(folders);
-    const { commitInBranch } = engine.capabilities;
+    const { commitInBranch }: JobCapabilities = engine.capabilities;
     const { rows: jobs } = this.#attempt.jobDraft;
     if (commitInBranch && all && (branches || jobs.length > 0)) {
       return await commitInBranch(all, operations, options.checks, jobs);

@@ -4,6 +4,7 @@
  */
 
 import { setImmediate } from "node:timers/promises";
+import type { FolderCapabilities } from "../addons/folders/capabilities.js";
 import { FolderStagings } from "../addons/folders/staging.js";
 import type { JobSink } from "../addons/jobs/job-draft.js";
 import { AyesError, type Why } from "../api/errors.js";
@@ -53,7 +54,7 @@ export async function runFunction<T>(
   const settings = checkCall(work, options);
   if (isBudgetUsedUp()) return setImmediate({ outcome: "aborted", why: NO_ROOM, attempts: 0 });
   const { signal } = settings;
-  const { participants, folders, commitDelayMs = 0 } = engine.capabilities;
+  const { participants, folders, commitDelayMs = 0 }: FolderCapabilities = engine.capabilities;
   const deadline = new FunctionDeadline(settings.deadlineMs + commitDelayMs, signal);
   const stagings = stagingsFor(engine, deadline, () => branches);
   const folderStagings = new FolderStagings(deadline.moving);

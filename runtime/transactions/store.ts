@@ -138,7 +138,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     this.expiresByClientClocks = engine.capabilities.expiresByClientClocks;
     this.sortsReverseScans = engine.capabilities.sortsReverseScans;
     this.isCluster = "admin" in engine;
-    this.jobs = new Jobs(this, engine.capabilities.jobStore, log, meter);
+    this.jobs = new Jobs(this, engine.capabilities, log, meter);
     this.doubt = releasingJobs(engine.doubt, this.jobs.sagas.commits);
     if (participants) this.jobs.sagas.commits.recoverWith(participants);
     this.#metrics = this.isCluster ? undefined : new EngineMetrics(engine, this.jobs);

@@ -2,12 +2,14 @@
 
 import { poll } from "../../cli/terminal/polling.js";
 import { openEtcdEngine } from "../../runtime/addons/etcd/engine.js";
+import type { FolderCapabilities } from "../../runtime/addons/folders/capabilities.js";
+import type { JobCapabilities } from "../../runtime/addons/jobs/capabilities.js";
 import { openSqlEngine } from "../../runtime/addons/sql/engine.js";
 import type { Value } from "../../runtime/api/operations.js";
 import type { KeyOperation } from "../../runtime/api/store.js";
-import { openCluster } from "../../runtime/cluster/open.js";
-import type { Capabilities, ClusterEngine, Engine } from "../../runtime/engines/engine.js";
+import type { ClusterEngine, Engine } from "../../runtime/engines/engine.js";
 import { connectRemote } from "../../runtime/engines/remote/engine.js";
+import { openEmbedded } from "../../runtime/open-embedded.js";
 import { EngineStore } from "../../runtime/transactions/store.js";
 import { open, serve } from "../fixture.js";
 import { timeLimit } from "../limits.js";
@@ -16,7 +18,11 @@ import { exportOf } from "../runtime/cluster/expiry/dates.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { type Test, t } from "../tap.js";
 
-type Kind = { open(t: Test): Promise<Engine>; has: (keyof Capabilities)[]; skip?: string | false };
+type Kind = {
+  open(t: Test): Promise<Engine>;
+  has: (keyof (FolderCapabilities & JobCapabilities))[];
+  skip?: string | false;
+};
 
 const OF_CLUSTERS: Kind["has"] = [
   "commitDelayMs",
@@ -43,10 +49,10 @@ const OF_SQL: Kind["has"] = [
 const KINDS: Record<string, Kind> = {
   "an embedded cluster": {
     has: [...OF_CLUSTERS, "folders"],
-    open: () => openCluster({ temporary: true, replicas: 2 }),
+    open: () => openEmbedded({ temporary: true, replicas: 2 }),
   },
   "a remote cluster": {
-    has: [...OF_CLUSTERS, "jobStore"],
+    has: [...OF_CLUSTERS, "jobCalls"],
     async open(t) {
       const cluster = await open({ temporary: true, replicas: 2 });
       const serving = await serve(cluster);

@@ -22,7 +22,7 @@ const CHUNKS = [
   "cli/terminal/polling.js",
   "runtime/support/entry-files.js",
   "runtime/network/etcd/client.js",
-  "runtime/cluster/open.js",
+  "runtime/open-embedded.js",
   "runtime/server/http/server.js",
   "cli/statements/session.js",
   "cli/program.js",

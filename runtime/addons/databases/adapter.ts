@@ -4,7 +4,7 @@
  */
 
 import type { Key, Value } from "../../../actors/transaction.js";
-import { AyesError, type Why } from "../../api/errors.js";
+import type { Why } from "../../api/errors.js";
 import type {
   BranchId,
   BranchOptions,
@@ -14,13 +14,15 @@ import type {
   DecidingBranch,
   Ending,
 } from "../../api/participants.js";
+import type { AdapterParts } from "../../participants/built-in-adapters.js";
 import type { Statement } from "../../participants/sql-branch/fragment.js";
+import type { Closing, KeyBranch, Row } from "../../participants/sql-branch/key-branch.js";
 import type { Connections } from "./connections.js";
 import type { JobTables } from "./jobs/job-tables.js";
 import type { Layout } from "./layout.js";
 
 /** A database that decides (last-resource commit). Every adapter has one. Each group of tables that Ayes keeps there is a property. */
-export interface DecidingAdapter<Handle> extends Decider<Handle> {
+export interface DecidingAdapter<Handle> extends Decider<Handle>, AdapterParts {
   readonly keys: KeyTables;
   readonly jobs: JobTables;
   readonly connections: Connections;
@@ -41,16 +43,6 @@ export interface PreparingAdapter<Handle> extends DatabaseParticipant<Handle> {
 /** The key tables of an adapter, or undefined for a custom participant. An application may wrap an adapter, so its class proves nothing. */
 export function tablesOf(decider: object | undefined): KeyTables | undefined {
   return (decider as Partial<DecidingAdapter<unknown>> | undefined)?.keys;
-}
-
-/** The same branch, for reading and writing keys. Throws if a wrapper around the database has hidden these methods. */
-export function keyBranchOf(branch: object): KeyBranch {
-  if (isKeyBranch(branch)) return branch;
-  throw new AyesError("invalid", "the database that holds the keys has begun a branch that cannot write them");
-}
-
-function isKeyBranch(branch: object): branch is KeyBranch {
-  return "ask" in branch && "seal" in branch && "append" in branch;
 }
 
 /** The tables `ayes_keys` and `ayes_changes` in one database. `place` is the qualifier before a table's name, such as `public.`. */
@@ -84,16 +76,6 @@ export interface KeyTables {
   readonly packetLimit?: PacketLimit | undefined;
   /** Whether no other transaction can write while one is open. */
   readonly isSingle?: boolean;
-}
-
-/** What a branch provides so that keys commit together with the application's rows. */
-export interface KeyBranch {
-  /** Runs statements inside the transaction, also after `seal`. */
-  ask: Ask;
-  /** Refuses further statements of the transaction function. */
-  seal(): void;
-  /** Runs `last` with the vote or the commit, and passes its rows to `take`. `last` is a `Closing` only if the tables have `write`. */
-  append(last: readonly Statement[] | Closing, take: (rows: readonly Row[]) => void): void;
 }
 
 /** The SQL for keys that differs between databases. */
@@ -161,10 +143,6 @@ export type Snapshots = {
   requireStillAbsent(table: string, keys: readonly Key[]): readonly string[];
 };
 
-/** The values of a row, in the order of its columns. */
-export type Row = readonly unknown[];
-/** Runs statements in order, in one message where the driver can. Resolves with the rows of the last statement that has any. */
-export type Ask = (statements: readonly Statement[]) => Promise<readonly Row[]>;
 /** Consecutive numbers, including both ends. */
 export type Run = { first: number; last: number };
 /** The size of the longest message that the server accepts, and the setting that raises it. */
@@ -189,7 +167,5 @@ export type WrittenKey = {
   ttlMs?: number | undefined;
   expiresAt?: number | undefined;
 };
-/** Builds the last statements of a transaction, which also write its decision if there is one. They fail beyond an age of `oldestS`. */
-export type Closing = (decision?: { txn: string; said: string; oldestS: number }) => readonly Statement[];
 /** Takes the locks if there are any, writes the keys and their change, and selects the number of the change. */
 export type WriteKeys = (txn: string, written: readonly WrittenKey[], locks: Locks | undefined) => Closing;

@@ -1,7 +1,8 @@
 /** The connections that jobs need besides those of our own transactions: the application's, a reserved one, and one that listens. */
 
 import type { Statement } from "../../participants/sql-branch/fragment.js";
-import type { Ask, Listening, Row } from "./adapter.js";
+import type { Ask, Row } from "../../participants/sql-branch/key-branch.js";
+import type { Listening } from "./adapter.js";
 import type { OpenTransactions } from "./open-transactions.js";
 
 export interface Connections {

@@ -2,7 +2,8 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { Statement } from "../../participants/sql-branch/fragment.js";
-import type { PacketLimit, Row } from "./adapter.js";
+import type { Row } from "../../participants/sql-branch/key-branch.js";
+import type { PacketLimit } from "./adapter.js";
 
 /** Characters that no library takes for a placeholder, and no server for an escape. */
 const PLAIN = /^[\w .,:;"{}[\]()<>=+*/!%&@#|^~\n\t-]*$/;

@@ -27,13 +27,14 @@ import { Rounds } from "../../async/background-loop.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
 import { Lazy } from "../../async/lazy.js";
 import { SingleFlight } from "../../async/single-flight.js";
+import type { RowGround } from "../../cluster/addons.js";
 import { timeOf } from "../../encoding/ids.js";
 import { CommitOrder, isOvertaken } from "./commit-order.js";
 import type { FolderDraft } from "./draft.js";
 import { dropIntent, type Intent, readIntent, undoable, writeIntent } from "./intent.js";
 import { type Layout, MARK_FILE, missing, onDisk } from "./layout.js";
 import { forget, publish } from "./publication.js";
-import { FolderRow, type RowGround } from "./row.js";
+import { FolderRow } from "./row.js";
 import { changedBy, examine, intentOf } from "./vote.js";
 
 const AGAIN_MS = 1000;

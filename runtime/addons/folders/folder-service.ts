@@ -2,23 +2,22 @@
 
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { ProtocolName } from "../../../actors/transaction.js";
 import { ignoreHeld, retryHeld } from "../../../storage/system.js";
 import { AyesError, sentences } from "../../api/errors.js";
-import type { FolderStatus, Folders } from "../../api/folders.js";
+import type { FolderStatus } from "../../api/folders.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
-import type { Log } from "../../api/log.js";
-import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import type { Result } from "../../api/operations.js";
+import type { ClusterFolders, FolderServiceOptions } from "../../cluster/addons.js";
 import { holdsCluster, isDeleted, isSameFolder } from "../../cluster/maintenance/location.js";
 import { newId } from "../../encoding/ids.js";
 import { ofFreshId } from "../../encoding/results.js";
-import type { About, AttachedFolders, FolderPart, FolderPatience } from "../../engines/engine.js";
 import type { KnownPromises } from "../../participants/recovery/in-doubt-list.js";
 import { describe } from "../../support/json-shape.js";
 import { checkName } from "../../validation/names.js";
-import { type CheckedTransaction, checkOptions } from "../../validation/transactions.js";
+import { checkOptions } from "../../validation/transactions.js";
 import { AttachedFolder, attachedToOriginal } from "./attached-folder.js";
 import { FolderBranch } from "./branch.js";
+import type { About, AttachedFolders, FolderCapabilities, FolderPart, FolderPatience } from "./capabilities.js";
 import { FolderDraft } from "./draft.js";
 import { takeTurn } from "./folder-turn.js";
 import { commitWithFolders } from "./folders-only.js";
@@ -26,20 +25,12 @@ import { keptFile, readIntent, undoable } from "./intent.js";
 import { Layout } from "./layout.js";
 import { digest } from "./plain-file.js";
 import { checkPlace, type Registered, readFolders, writeFolders } from "./registry.js";
-import { FolderRow, type RowGround } from "./row.js";
+import { FolderRow } from "./row.js";
 import { FolderStagings } from "./staging.js";
 import { requireEmptied } from "./vote.js";
 
-export type FolderServiceOptions = RowGround & {
-  /** The data folder, and the cluster in it. */
-  data: string;
-  cluster: string;
-  log: Log | undefined;
-  freshId(protocol: ProtocolName | undefined): string;
-  check(operations: readonly Operation[], options: TransactOptions | undefined): CheckedTransaction;
-};
-
-export class FolderService implements Folders<"return">, AttachedFolders {
+export class FolderService implements ClusterFolders, AttachedFolders {
+  readonly capabilities: FolderCapabilities = { folders: this };
   readonly #options: FolderServiceOptions;
   readonly #folders = new Map<string, AttachedFolder>();
   /** The last call that attaches or detaches: they run one after the other. */

@@ -4,7 +4,7 @@ import type { Why } from "../../api/errors.js";
 import { CANCELLED, unlessAborted } from "../../async/abort-signals.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { deferred } from "../../async/deferred.js";
-import type { FolderPart, FolderPatience } from "../../engines/engine.js";
+import type { FolderPart, FolderPatience } from "./capabilities.js";
 import type { FolderDraft } from "./draft.js";
 
 export async function takeTurn(

@@ -1,9 +1,9 @@
 /** The commit path of attached folders without other participants: the cluster decides. */
 
 import type { Result } from "../../api/operations.js";
-import type { FolderPart } from "../../engines/engine.js";
 import type { Ended } from "../../participants/two-phase-commit.js";
 import { TwoPhaseCommit } from "../../participants/two-phase-commit.js";
+import type { FolderPart } from "./capabilities.js";
 
 export async function commitWithFolders<End extends Ended>(
   { txn, voters }: FolderPart,

@@ -4,23 +4,13 @@
  * transactions, and always knows how the last one ended.
  */
 
-import { OWN } from "../../../actors/data/key-order.js";
 import type { Check, ClientOperation, Key, Stored, TxnId } from "../../../actors/transaction.js";
-import type { Result } from "../../api/operations.js";
-import type { ReadAnswer } from "../../encoding/results.js";
-import type { ReadQuestion } from "../../validation/reads.js";
-import type { CheckedTransaction } from "../../validation/transactions.js";
+import type { RowGround } from "../../cluster/addons.js";
+import { FOLDER_ROWS } from "../../encoding/hidden-keys.js";
 import type { Intent } from "./intent.js";
 
 /** How long one question waits: a program that needs a folder in doubt learns it soon. */
 const PATIENCE_MS = 1000;
-export const FOLDER_ROWS = `${OWN}folder/`;
-
-/** The calls of the cluster that a row needs. */
-export type RowGround = {
-  ask(question: ReadQuestion): Promise<ReadAnswer>;
-  run(transaction: CheckedTransaction): Promise<Result>;
-};
 
 export class FolderRow {
   readonly #key: Key;

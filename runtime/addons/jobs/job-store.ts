@@ -12,7 +12,7 @@ import type { SagaInfo } from "../../api/sagas.js";
 import type { KeyOperation, ReturningStore, StoreTransaction } from "../../api/store.js";
 import type { FunctionResult } from "../../api/transactions.js";
 import type { Branches } from "../../participants/branches.js";
-import type { KeyBranch } from "../databases/adapter.js";
+import type { KeyBranch } from "../../participants/sql-branch/key-branch.js";
 import type { Fingerprint } from "../databases/jobs/job-tables.js";
 import type { QueueStats, QueueStatus } from "./queue-status.js";
 import type { BulkChange, JobMatcher, JobScan, JobSummary, SummaryPage } from "./selection/summary.js";

@@ -4,10 +4,9 @@ import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import type { ReturningStore } from "../../api/store.js";
 import { within } from "../../async/deadline.js";
-import type { Outages } from "../../diagnostics/outages.js";
+import { type JobCapabilities, openJobStore } from "./capabilities.js";
 import type { JobSink } from "./job-draft.js";
 import type { JobStore, KeyAccess } from "./job-store.js";
-import { KeyJobStore } from "./keys/key-job-store.js";
 import { AttemptMeter } from "./observability/attempt-meter.js";
 import { StatsReader } from "./observability/stats-reader.js";
 import { JobReports } from "./reports.js";
@@ -19,8 +18,6 @@ import { Workers } from "./worker/workers.js";
 
 /** How long `close` waits for the sagas that this process has ended. The workers of other processes do what is left. */
 const CATCH_UP_MS = 2000;
-
-type OpenJobStore = (keys: KeyAccess, outages: Outages) => JobStore;
 
 type Background = { close(): Promise<void> };
 
@@ -39,15 +36,14 @@ export class Jobs implements JobSink {
   readonly #background = new Map<string, Background>();
   #isClosed = false;
 
-  /** Without `open`, jobs are hidden keys. */
   constructor(
     keys: KeyAccess,
-    open: OpenJobStore | undefined,
+    capabilities: JobCapabilities,
     log: Log | undefined,
     meter: AttemptMeter = new AttemptMeter(),
   ) {
     const reports = new JobReports(log, meter);
-    const store = open?.(keys, reports.outages) ?? new KeyJobStore(keys, reports.outages);
+    const store = openJobStore(capabilities, keys, reports.outages);
     const sagas = new Sagas(store, keys, reports.outages, reports);
     this.events = new Events(keys, store);
     const internal = new InternalJobs({ keys, store, sagas, events: this.events, reports });

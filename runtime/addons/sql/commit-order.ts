@@ -7,7 +7,8 @@
  */
 
 import { SingleFlight } from "../../async/single-flight.js";
-import type { Ask, KeyTables, Row, Run } from "../databases/adapter.js";
+import type { Ask, Row } from "../../participants/sql-branch/key-branch.js";
+import type { KeyTables, Run } from "../databases/adapter.js";
 import { CHANGES_TABLE, KEPT_MS } from "../databases/key-tables.js";
 import { type Moment, markOf } from "./positions.js";
 

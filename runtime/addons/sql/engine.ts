@@ -20,6 +20,7 @@ import { checkSnapshot, snapshotOf } from "../../validation/reads.js";
 import { checkReadOptions } from "../../validation/requests.js";
 import { checkId } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
+import type { JobCapabilities } from "../jobs/capabilities.js";
 import { JobDatabase } from "../jobs/tables/job-database.js";
 import { TableJobStore } from "../jobs/tables/table-job-store.js";
 import { sqlFiles } from "./files.js";
@@ -56,7 +57,7 @@ export async function openSqlEngine(stores: Stores, options: SqlOptions): Promis
 
 export class SqlEngine implements Engine {
   readonly name = "join()";
-  readonly capabilities: Capabilities & Required<Pick<Capabilities, "export">>;
+  readonly capabilities: Capabilities & JobCapabilities & Required<Pick<Capabilities, "export">>;
   readonly doubt: Doubts;
   readonly files: EngineFiles;
   readonly #keys: SqlKeys;

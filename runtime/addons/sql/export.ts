@@ -6,7 +6,8 @@ import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
 import type { CopiedEntry } from "../../engines/engine.js";
 import { withContent } from "../../engines/files/chunks.js";
-import type { KeyBranch, KeyTables } from "../databases/adapter.js";
+import type { KeyBranch } from "../../participants/sql-branch/key-branch.js";
+import type { KeyTables } from "../databases/adapter.js";
 import { KEYS_TABLE, keyIn } from "../databases/key-tables.js";
 
 const PAGE = 32;

@@ -10,7 +10,7 @@ import { type Deferred, deferred } from "../../async/deferred.js";
 import { TURN_MS } from "../../cluster/key-queues/turn-service.js";
 import type { TurnLock } from "../../engines/engine.js";
 import type { Coordinator } from "../../participants/coordinator.js";
-import { keyBranchOf } from "../databases/adapter.js";
+import { keyBranchOf } from "../../participants/sql-branch/key-branch.js";
 import type { KeyHome, KeyHomes } from "./key-database.js";
 import { LOCKS_MOST } from "./writes.js";
 

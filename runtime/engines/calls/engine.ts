@@ -10,8 +10,6 @@ import { type Method, type Parts, partsFrom } from "./table.js";
 /** The calls that are not one request with one response. */
 type Streams = Pick<Cluster, "close" | "backup"> & Pick<Cluster["tracing"], "observe" | "record">;
 
-type OwnCapabilities = Pick<Capabilities, "commitDelayMs" | "jobStore" | "maxBatchEntries">;
-
 export class DelegatingEngine implements ClusterEngine {
   readonly name: string = "a cluster";
   readonly capabilities: ClusterEngine["capabilities"];
@@ -24,7 +22,7 @@ export class DelegatingEngine implements ClusterEngine {
   readonly outcome: Engine["outcome"];
   readonly close: Engine["close"];
 
-  constructor(parts: Parts, { close, backup, observe, record }: Streams, own: OwnCapabilities = {}) {
+  constructor(parts: Parts, { close, backup, observe, record }: Streams, own: Partial<Capabilities> = {}) {
     const { snapshot, transact, changes, outcome, count, keys: listKeys, ...others } = parts.cluster;
     const { constraints, constrain, unconstrain, ...admin } = others;
     const { traffic: files, turns, folders, decisions, nodes } = parts;

@@ -4,7 +4,6 @@
  * without a row.
  */
 
-import type { DispatchCalls } from "../../addons/jobs/keys/dispatch/calls.js";
 import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { LIMITS } from "../../api/limits.js";
 import type { Key } from "../../api/operations.js";
@@ -26,7 +25,19 @@ export type Parts = Pick<ReturningCluster, "traffic" | "folders" | "doubt" | "de
   tracing: Pick<ReturningCluster["tracing"], "trace" | "traces">;
   /** A backup as it crosses a connection: piece by piece, with an empty one at the end. */
   backups: { open(): Promise<string>; read(id: string): Promise<Uint8Array>; close(id: string): Promise<void> };
-  jobs: DispatchCalls;
+  jobs: JobCalls;
+};
+
+/** The client chooses the number, and uses it for no other subscription. */
+export type Subscription = [number: number, queue: string];
+
+/** The calls by which a client uses the dispatcher of its server. A link passes the orders, claims and events on without reading them. */
+export type JobCalls<Order = unknown, Claim = unknown, Event = unknown> = {
+  claim(order: Order, subscription: number | undefined): Promise<Claim>;
+  /** Replaces all subscriptions of the connection. */
+  subscribe(subscriptions: readonly Subscription[]): Promise<void>;
+  /** Waits a few seconds for events. Resolves with null if `subscribe` has not been called on this connection. */
+  poll(): Promise<[subscription: number, events: Event[]][] | null>;
 };
 
 /** Rights that a call requires. */

@@ -1,8 +1,8 @@
 /** The commit path of `join()`, where there is no cluster: one database decides, and the keys are rows in one of the databases. */
 
-import { keyBranchOf } from "../../addons/databases/adapter.js";
 import type { Result } from "../../api/operations.js";
 import type { Branches, KeysInBranch } from "../../participants/branches.js";
+import { keyBranchOf } from "../../participants/sql-branch/key-branch.js";
 
 /** If it fails before the first vote, the caller's `branches.end()` rolls everything back. */
 export async function commitDecidedByDatabase(branches: Branches, keys?: KeysInBranch): Promise<Result> {

@@ -1,7 +1,5 @@
 /** The engine of a cluster behind a connection. It chooses transaction ids itself, so that it can ask for the outcome after a lost response. */
 
-import { RemoteDispatcher } from "../../addons/jobs/keys/dispatch/remote-dispatcher.js";
-import { KeyJobStore } from "../../addons/jobs/keys/key-job-store.js";
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { ERRORS } from "../../api/error-codes.js";
@@ -70,7 +68,7 @@ export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
     super(parts, streams, {
       commitDelayMs,
       maxBatchEntries: () => LIMITS.lightOperations,
-      jobStore: (keys, outages) => new KeyJobStore(keys, outages, new RemoteDispatcher(parts.jobs, outages)),
+      jobCalls: parts.jobs,
     });
   }
 }

@@ -1,8 +1,8 @@
 /** What the branches of all adapters share: the handle, its gate, and the statements that write keys before the vote or the commit. */
 
-import type { Closing, KeyBranch, Row } from "../../addons/databases/adapter.js";
 import type { Vote } from "../vote.js";
 import type { Statement } from "./fragment.js";
+import type { Closing, KeyBranch, Row } from "./key-branch.js";
 import type { Gate } from "./statement-gate.js";
 
 /** The statements that write keys. A branch receives a `Closing` only if its key tables have `write`. */

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileKey } from "../../../actors/data/file.js";
 import { FIRST_KEY, isHiddenKey, isWithin } from "../../../actors/data/key-order.js";
 import type { KeyRange } from "../../../actors/transaction.js";
+import type { JobCapabilities } from "../../addons/jobs/capabilities.js";
 import type { Place, Turns } from "../../api/cluster/turns.js";
 import { asAyesError, type Why } from "../../api/errors.js";
 import type { Check, Key, Operation, Range, Result, Value } from "../../api/operations.js";
@@ -77,7 +78,7 @@ export class TurnTaking {
   static forFunction(engine: Engine): TurnTaking {
     if (engine.capabilities.turns) return new TurnTaking(engine.capabilities.turns);
     if (!localTurns.has(engine)) localTurns.set(engine, withoutValues(new TurnService()));
-    const { lockTurn, commitInBranch } = engine.capabilities;
+    const { lockTurn, commitInBranch }: JobCapabilities = engine.capabilities;
     return new TurnTaking(localTurns.get(engine), true, lockTurn, commitInBranch && new CommitTurn(engine));
   }
 

@@ -1,10 +1,10 @@
 /** The attached folders that one attempt of a transaction function uses. */
 
+import type { About, AttachedFolders, FolderPart, FolderPatience } from "../../addons/folders/capabilities.js";
 import { FolderDraft } from "../../addons/folders/draft.js";
 import { FolderStagings } from "../../addons/folders/staging.js";
 import { AyesError, type Why } from "../../api/errors.js";
 import type { TransactionFolder } from "../../api/folders.js";
-import type { About, AttachedFolders, FolderPart, FolderPatience } from "../../engines/engine.js";
 import type { OnRollback } from "../../participants/sql-branch/undo-log.js";
 
 const ELSEWHERE = "t.folder() works only in the process that opened the cluster with open(), not over a connection";

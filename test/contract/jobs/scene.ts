@@ -1,6 +1,7 @@
 /** Two processes with a job store each, and short forms of the calls that the rules of the contract make on one queue. */
 
 import { poll } from "../../../cli/terminal/polling.js";
+import { type JobCapabilities, openJobStore } from "../../../runtime/addons/jobs/capabilities.js";
 import { draftOf } from "../../../runtime/addons/jobs/job-draft.js";
 import type {
   Claim,
@@ -11,7 +12,6 @@ import type {
   JobStore,
   NewJob,
 } from "../../../runtime/addons/jobs/job-store.js";
-import { KeyJobStore } from "../../../runtime/addons/jobs/keys/key-job-store.js";
 import { AttemptMeter } from "../../../runtime/addons/jobs/observability/attempt-meter.js";
 import { JobReports } from "../../../runtime/addons/jobs/reports.js";
 import { Sagas } from "../../../runtime/addons/jobs/sagas/sagas.js";
@@ -40,12 +40,13 @@ export class Processes {
 
   constructor(engines: readonly Engine[], usesKeys: boolean) {
     const outages = new Outages((message) => this.warnings.push(message));
-    this.hasOwnStore = engines[0]?.capabilities.jobStore !== undefined;
+    this.hasOwnStore = engines.some(({ capabilities }) => "jobStore" in capabilities);
     this.all = engines.map((engine) => {
-      if (usesKeys) delete engine.capabilities.jobStore;
+      const capabilities: JobCapabilities = engine.capabilities;
+      if (usesKeys) delete capabilities.jobStore;
       const keys = new EngineStore(engine, { log: ({ says }) => void this.warnings.push(says) });
       const open = (): FlatStore => {
-        const store = engine.capabilities.jobStore?.(keys, outages) ?? new KeyJobStore(keys, outages);
+        const store = openJobStore(capabilities, keys, outages);
         this.#stores.push(store);
         return flatStore({
           store,

@@ -1,7 +1,7 @@
 /** The claim of MariaDB, MySQL and SQLite. It selects the first ready jobs, and then leases them in the same transaction. */
 
 import { type Fragment, q } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import type { Taken, TakenJob, Wanted } from "./job-tables.js";
 import { HAS_HISTORY, STAGE } from "./layout.js";
 import type { Script } from "./script.js";

@@ -3,7 +3,7 @@
 import type { Value } from "../../../../actors/transaction.js";
 import { AyesError, because } from "../../../api/errors.js";
 import type { Fragment } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import type { ApplicationTransaction } from "../connections.js";
 import type { JobDialect } from "./dialect.js";
 import type { Script } from "./script.js";

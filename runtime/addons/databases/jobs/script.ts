@@ -4,7 +4,7 @@
  */
 
 import type { Fragment } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 
 /** Yields statements, and receives the rows of the one query among them. */
 export type Script<Result> = Generator<readonly Fragment[], Result, readonly Row[]>;

@@ -2,7 +2,8 @@
 
 import type { Value as Encoded } from "../../../../actors/transaction.js";
 import { type Fragment, listOf, q, type Term, trusted } from "../../../participants/sql-branch/fragment.js";
-import type { Dialect, Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
+import type { Dialect } from "../adapter.js";
 import { KEYS_TABLE } from "../key-tables.js";
 import type { Cell, JobDialect, RowChange } from "./dialect.js";
 import type { Lease } from "./job-tables.js";

@@ -3,8 +3,8 @@
 import type { CustomBranch, Ending } from "../../../api/participants.js";
 import { type KeptWrites, type KeyStatements, PreparingBranch } from "../../../participants/sql-branch/branch.js";
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import type { Vote } from "../../../participants/vote.js";
-import type { Row } from "../adapter.js";
 import type { NamedBranch } from "../branch-name.js";
 import type { Connection } from "./connection.js";
 import { end, prepare, rollBack } from "./prepared-transactions.js";

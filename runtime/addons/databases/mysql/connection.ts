@@ -5,7 +5,7 @@ import { TIMED_OUT, within, withinOrThrow } from "../../../async/deadline.js";
 import { reasonIn } from "../../../participants/error-causes.js";
 import { withinText } from "../../../participants/error-labels.js";
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import { tagOf } from "../branch-name.js";
 import { OpenTransactions } from "../open-transactions.js";
 import type { DriverConnection, DriverPool } from "./drivers/pools.js";

@@ -1,7 +1,7 @@
 /** The connections that jobs use in MariaDB and MySQL. */
 
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
-import type { Ask, Row } from "../adapter.js";
+import type { Ask, Row } from "../../../participants/sql-branch/key-branch.js";
 import { notOpen } from "../application-transaction.js";
 import type { ApplicationTransaction, Connections, Reserved } from "../connections.js";
 import { ReservedConnection } from "../reserved-connection.js";

@@ -8,7 +8,7 @@ import type { BranchOptions, DecidingBranch, Ending } from "../../../api/partici
 import { committedText, OLDEST_S } from "../../../participants/decision-rows.js";
 import { AdapterBranch, type KeptWrites } from "../../../participants/sql-branch/branch.js";
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import type { Connection } from "./connection.js";
 import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./errors.js";
 import { limit, ON_PRIMARY, unlimit } from "./session.js";

@@ -54,8 +54,6 @@ const LOST_CODES = [
   /^(E(CONN\w+|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|NOTFOUND|AI_AGAIN)|PROTOCOL_CONNECTION_LOST|POOL_\w+)$/,
   /^ER_(SOCKET_\w+|CONNECTION_\w+|CMD_\w+|GET_CONNECTION_TIMEOUT|POOL_NO_CONNECTION)$/,
 ];
-/** What both drivers say after the application has closed the pool. */
-export const POOL_CLOSED = /pool is closed/i;
 
 /** The server, the session or the storage engine is read-only. The first number is also used for other options. */
 const READ_ONLY = new Set([SERVER_ERRORS.readOnly, 1792, 1836, 1874]);

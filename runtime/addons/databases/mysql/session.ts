@@ -12,7 +12,8 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
-import type { PacketLimit, Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
+import type { PacketLimit } from "../adapter.js";
 import { lockMsOf } from "../lock-timeout.js";
 import { requireRoom } from "../statements.js";
 import { numberOf, SERVER_ERRORS } from "./errors.js";

@@ -5,8 +5,8 @@ import type { BranchId, CustomBranch, Ending } from "../../../api/participants.j
 import { TIMED_OUT, within } from "../../../async/deadline.js";
 import { PreparingBranch } from "../../../participants/sql-branch/branch.js";
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import type { Vote } from "../../../participants/vote.js";
-import type { Row } from "../adapter.js";
 import { type Begun, HEARTBEAT, rowsOf, type Session, UNREPLICATED } from "./connection.js";
 import { isRefusal, requireIntact, stateOf } from "./errors.js";
 import { finish, hold, letGo, ownerOf, prepare } from "./prepared-transactions.js";

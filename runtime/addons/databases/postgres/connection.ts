@@ -10,8 +10,8 @@ import type { BranchOptions, Ending, Finding } from "../../../api/participants.j
 import { TIMED_OUT, within } from "../../../async/deadline.js";
 import { withinText } from "../../../participants/error-labels.js";
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import type { Gate } from "../../../participants/sql-branch/statement-gate.js";
-import type { Row } from "../adapter.js";
 import { propertyAt } from "../library-objects.js";
 import { lockMsOf } from "../lock-timeout.js";
 import type { OpenTransactions } from "../open-transactions.js";

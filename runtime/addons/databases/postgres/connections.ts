@@ -1,6 +1,6 @@
 /** The connections that jobs use in PostgreSQL. */
 
-import type { Ask } from "../adapter.js";
+import type { Ask } from "../../../participants/sql-branch/key-branch.js";
 import type { Connections, Reserved } from "../connections.js";
 import { ReservedConnection } from "../reserved-connection.js";
 import { runEach } from "../statements.js";

@@ -6,7 +6,7 @@ import { committedText, DECISIONS_TABLE } from "../../../participants/decision-r
 import { AdapterBranch, type KeyStatements } from "../../../participants/sql-branch/branch.js";
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
 import { type Fragment, parameter, q, reusable, trusted } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import { type Answer, type Begun, FLUSHED, HEARTBEAT, rowsOf, type Session } from "./connection.js";
 import { asOneText } from "./dialect.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./errors.js";

@@ -32,8 +32,6 @@ const LOST =
   /^(?:ECONN\w+|EPIPE|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT(?:ION)?_\w+|P1001|P1002|P1008|P1017|P2024|P2028|DatabaseNotReachable|ConnectionClosed|SocketTimeout)$/;
 const LOST_MESSAGE =
   /\b(?:connect ENOENT|connection terminated|connection ended|timeout exceeded when trying to connect|not queryable|acquiring a connection|query runner (?:was )?already released)\b/i;
-/** What pg and PGlite say after the application has closed them. */
-export const POOL_CLOSED = /calling end on the pool|PGlite is closed/i;
 const DEPENDENCIES = /^Reason code: Canceled on|read\/write dependencies/;
 const STATE = /^[0-9A-Z]{5}$/;
 /** Classes of PostgreSQL's own states: Prisma leaves out the severity, and has codes such as P1001, and Node has EPERM. */

@@ -9,7 +9,7 @@ import { deferred } from "../../../async/deferred.js";
 import { Lazy } from "../../../async/lazy.js";
 import { withinText } from "../../../participants/error-labels.js";
 import { parametersOf, render, type Statement } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import { markLibrary, markOf } from "./drivers/library-mark.js";
 import type { Opener, SqliteDatabase } from "./drivers/opener.js";
 import { isBusy } from "./errors.js";

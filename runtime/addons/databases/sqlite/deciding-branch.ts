@@ -5,7 +5,7 @@ import type { DecidingBranch, Ending } from "../../../api/participants.js";
 import { committedText } from "../../../participants/decision-rows.js";
 import { AdapterBranch } from "../../../participants/sql-branch/branch.js";
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import { type Held, rollBack, rowsOf } from "./connection.js";
 import { GuardedConnection } from "./drivers/guarded-connection.js";
 import { DECISIONS } from "./schema.js";

@@ -2,7 +2,8 @@
 
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
 import { render } from "../../../participants/sql-branch/fragment.js";
-import type { Dialect, KeyTables, Row } from "../adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
+import type { Dialect, KeyTables } from "../adapter.js";
 import { KEYS_TABLE } from "../key-tables.js";
 import { rowsOf, type SqliteFile } from "./connection.js";
 import { DIALECT } from "./dialect.js";

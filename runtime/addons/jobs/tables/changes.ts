@@ -3,7 +3,7 @@
 import { AyesError } from "../../../api/errors.js";
 import { hiddenKey } from "../../../encoding/hidden-keys.js";
 import { type Fragment, q, trusted } from "../../../participants/sql-branch/fragment.js";
-import type { KeyBranch, Row } from "../../databases/adapter.js";
+import type { KeyBranch, Row } from "../../../participants/sql-branch/key-branch.js";
 import { leaseLost } from "../../databases/jobs/job-tables.js";
 import { OWNER } from "../../databases/jobs/layout.js";
 import { runScript, type Script } from "../../databases/jobs/script.js";

@@ -5,8 +5,8 @@
 
 import type { JobError } from "../../../api/jobs.js";
 import { type Fragment, q } from "../../../participants/sql-branch/fragment.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import { compact } from "../../../support/defined-properties.js";
-import type { Row } from "../../databases/adapter.js";
 import type { Cell, RowChange } from "../../databases/jobs/dialect.js";
 import type { Completion, Lease } from "../../databases/jobs/job-tables.js";
 import { OWNER, REPLACED, STAGE } from "../../databases/jobs/layout.js";

@@ -2,7 +2,7 @@
 
 import { newId } from "../../../encoding/ids.js";
 import { q, type Term } from "../../../participants/sql-branch/fragment.js";
-import type { Ask } from "../../databases/adapter.js";
+import type { Ask } from "../../../participants/sql-branch/key-branch.js";
 import { OWNER, REPLACED, TURN } from "../../databases/jobs/layout.js";
 import { runScript } from "../../databases/jobs/script.js";
 import { columns, type Sql } from "../../databases/jobs/sql.js";

@@ -4,7 +4,7 @@ import { asAyesError } from "../../../api/errors.js";
 import type { Outages } from "../../../diagnostics/outages.js";
 import { isRefusal } from "../../../diagnostics/outages.js";
 import { type Fragment, q } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../../databases/adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import type { Wanted } from "../../databases/jobs/job-tables.js";
 import { STAGE } from "../../databases/jobs/layout.js";
 import { columns, INDEX_ORDER, inStage, numberIn, type Sql, withNumbers } from "../../databases/jobs/sql.js";

@@ -1,6 +1,6 @@
 /** Keeps the reserved connection for as long as this process has subscriptions or leases. Heartbeats and polls use it. */
 
-import type { Ask } from "../../databases/adapter.js";
+import type { Ask } from "../../../participants/sql-branch/key-branch.js";
 import type { Reserved } from "../../databases/connections.js";
 import type { ClaimedJob } from "../job-store.js";
 import type { JobDatabase } from "./job-database.js";

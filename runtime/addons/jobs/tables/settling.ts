@@ -6,7 +6,7 @@
  */
 
 import { q, type Term } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../../databases/adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import type { RowChange } from "../../databases/jobs/dialect.js";
 import { OWNER, REPLACED, STAGE, TURN } from "../../databases/jobs/layout.js";
 import type { Script } from "../../databases/jobs/script.js";

@@ -1,7 +1,7 @@
 /** Deletes jobs that no claim has touched. A claim skips the locked rows, and a row that a claim has changed no longer matches. */
 
 import { type Fragment, q, type Term } from "../../../participants/sql-branch/fragment.js";
-import type { Row } from "../../databases/adapter.js";
+import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import { HAS_HISTORY, OWNER } from "../../databases/jobs/layout.js";
 import type { Script } from "../../databases/jobs/script.js";
 import { columns, type Sql, withIds, withNumbers } from "../../databases/jobs/sql.js";

@@ -8,7 +8,6 @@ import { FolderBranch } from "../../../../runtime/addons/folders/branch.js";
 import { FolderDraft } from "../../../../runtime/addons/folders/draft.js";
 import { readIntent } from "../../../../runtime/addons/folders/intent.js";
 import { Layout, missing } from "../../../../runtime/addons/folders/layout.js";
-import type { RowGround } from "../../../../runtime/addons/folders/row.js";
 import { FolderStagings } from "../../../../runtime/addons/folders/staging.js";
 import type { TransactionFolder } from "../../../../runtime/api/folders.js";
 import type {
@@ -19,6 +18,7 @@ import type {
   OpenedParticipant,
   PreparedBranch,
 } from "../../../../runtime/client.js";
+import type { RowGround } from "../../../../runtime/cluster/addons.js";
 import { timeLimit } from "../../../limits.js";
 
 export type FolderPlace = { dir: string; scope: string; store: string };

@@ -6,9 +6,9 @@ import type { Result } from "../../../../runtime/api/operations.js";
 import type { Transaction } from "../../../../runtime/api/transactions.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { facadeOf } from "../../../../runtime/async/handled-promises.js";
-import { openCluster } from "../../../../runtime/cluster/open.js";
 import type { Engine } from "../../../../runtime/engines/engine.js";
 import { persist } from "../../../../runtime/engines/retries.js";
+import { openEmbedded } from "../../../../runtime/open-embedded.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { connect, GENEROUS, serve } from "../../../fixture.js";
@@ -17,7 +17,7 @@ import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { t } from "../../../tap.js";
 import { hasNoticed, linkedThroughProxy } from "./link-session.js";
 
-const embedded = await openCluster({ temporary: true, replicas: 2 });
+const embedded = await openEmbedded({ temporary: true, replicas: 2 });
 const cluster = new ClusterStore(embedded);
 t.teardown(() => cluster.close());
 

@@ -3,7 +3,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Result, ReturningCluster } from "../../../../runtime/client.js";
-import { openCluster } from "../../../../runtime/cluster/open.js";
+import { openEmbedded } from "../../../../runtime/open-embedded.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { WriteOrder } from "../../../../runtime/transactions/contention/write-order.js";
 import { connect, open, serve } from "../../../fixture.js";
@@ -69,7 +69,7 @@ t.test("the first arrival wins where a program asks for one try, and for all but
   };
   t.ok(await lost((index) => cluster.put("a", index, { retry: false })));
   t.ok(await lost((index) => cluster.put("a", index, { id: `mine-${index}` })));
-  const engine = new ClusterStore(await openCluster({ temporary: true }));
+  const engine = new ClusterStore(await openEmbedded({ temporary: true }));
   t.teardown(() => engine.close());
   t.ok(await lost((index) => engine.put("a", index)));
 });

@@ -1,6 +1,6 @@
 /** Runs our statements in a transaction that the application has begun. Errors keep the form that the library gives them. */
 
-import type { Row } from "../../adapter.js";
+import type { Row } from "../../../../participants/sql-branch/key-branch.js";
 import { type LibraryName, notATransaction, recognize, unsupported } from "../../application-transaction.js";
 import { kyselyTransaction } from "../../kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../library-objects.js";

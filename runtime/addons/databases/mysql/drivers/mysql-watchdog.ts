@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../../async/deadline.js";
-import type { Row } from "../../adapter.js";
+import type { Row } from "../../../../participants/sql-branch/key-branch.js";
 import { call, hasAll, objectAt, propertyAt } from "../../library-objects.js";
 import {
   type Abandoned,

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { AyesError } from "../../../../api/errors.js";
-import type { Row } from "../../adapter.js";
+import type { Row } from "../../../../participants/sql-branch/key-branch.js";
 import { describeClient, lookalikeOf } from "../../application-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../library-objects.js";
 import { requireMembers } from "../../private-members.js";

@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { AyesError } from "../../../../api/errors.js";
 import { failuresIn } from "../../../../participants/error-causes.js";
 import type { Statement } from "../../../../participants/sql-branch/fragment.js";
-import type { Row } from "../../adapter.js";
+import type { Row } from "../../../../participants/sql-branch/key-branch.js";
 import { endedDuringCall, NOT_WRITTEN, notATransaction, notOpen, unsupported } from "../../application-transaction.js";
 import { hasAll, PRISMA_SCOPE, prismaScopesOf, propertyAt, runPrisma } from "../../library-objects.js";
 import { requireMembers } from "../../private-members.js";

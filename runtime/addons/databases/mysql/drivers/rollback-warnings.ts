@@ -4,7 +4,7 @@
  */
 
 import type { KeptWrites } from "../../../../participants/sql-branch/branch.js";
-import type { Row } from "../../adapter.js";
+import type { Row } from "../../../../participants/sql-branch/key-branch.js";
 import { propertyAt } from "../../library-objects.js";
 import { explain } from "../errors.js";
 

@@ -1,7 +1,7 @@
 /** Runs our statements in a transaction that the application has begun. Errors keep the form that the library gives them. */
 
 import type { Statement } from "../../../../participants/sql-branch/fragment.js";
-import type { Ask, Row } from "../../adapter.js";
+import type { Ask, Row } from "../../../../participants/sql-branch/key-branch.js";
 import {
   endedDuringCall,
   type LibraryName,

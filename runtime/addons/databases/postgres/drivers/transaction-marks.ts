@@ -4,7 +4,7 @@
  */
 
 import { parameter, q, type Statement } from "../../../../participants/sql-branch/fragment.js";
-import type { Ask } from "../../adapter.js";
+import type { Ask } from "../../../../participants/sql-branch/key-branch.js";
 import { type LibraryName, notOpen } from "../../application-transaction.js";
 
 const MARKS = q`coalesce(current_setting('ayes.calls', true), '')`;

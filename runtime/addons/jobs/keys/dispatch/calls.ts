@@ -2,6 +2,7 @@
 
 import type { Value as Encoded } from "../../../../../actors/transaction.js";
 import { decodeValue, encodeValue } from "../../../../encoding/values.js";
+import type { JobCalls, Subscription } from "../../../../engines/calls/table.js";
 import { compact } from "../../../../support/defined-properties.js";
 import { mustBe } from "../../../../validation/expectations.js";
 import { checkInteger } from "../../../../validation/numbers.js";
@@ -15,16 +16,7 @@ import type { RunningRow } from "../layout.js";
 import { type LeasedJob, leasedJob } from "../rows.js";
 import type { QueueEvent } from "./notifications.js";
 
-/** The client chooses the number, and uses it for no other subscription. */
-export type Subscription = [number: number, queue: string];
-
-export type DispatchCalls = {
-  claim(order: ClaimOrder, subscription: number | undefined): Promise<SentClaim>;
-  /** Replaces all subscriptions of the connection. */
-  subscribe(subscriptions: readonly Subscription[]): Promise<void>;
-  /** Waits a few seconds for events. Resolves with null if `subscribe` has not been called on this connection. */
-  poll(): Promise<[subscription: number, events: QueueEvent[]][] | null>;
-};
+export type DispatchCalls = JobCalls<ClaimOrder, SentClaim, QueueEvent>;
 
 /** The row is JSON text, because it can hold the application's data. `data` is set if it does not. */
 type SentJob = { id: string; row: Encoded; version: string; hasHistory: boolean; data?: Encoded };

@@ -4,9 +4,10 @@ import { ERRORS } from "../../../../api/error-codes.js";
 import { type AyesError, asAyesError, isTransient } from "../../../../api/errors.js";
 import { Rounds } from "../../../../async/background-loop.js";
 import type { LoopHealth, Outages } from "../../../../diagnostics/outages.js";
+import type { Subscription } from "../../../../engines/calls/table.js";
 import type { Claim } from "../../job-store.js";
 import type { ClaimOrder } from "../claiming.js";
-import { type DispatchCalls, readClaim, type Subscription } from "./calls.js";
+import { type DispatchCalls, readClaim } from "./calls.js";
 import type { Claimant, Dispatcher } from "./dispatcher.js";
 import { INITIAL_EVENTS, NOT_NOTIFIED, type Subscriber } from "./notifications.js";
 

@@ -2,8 +2,8 @@
 
 import type { JobCounts, JobState } from "../../../../api/jobs.js";
 import { type Fragment, listOf, q, trusted } from "../../../../participants/sql-branch/fragment.js";
+import type { Row } from "../../../../participants/sql-branch/key-branch.js";
 import { compact } from "../../../../support/defined-properties.js";
-import type { Row } from "../../../databases/adapter.js";
 import { JOBS_TABLE, OWNER, STAGE } from "../../../databases/jobs/layout.js";
 import type { Script } from "../../../databases/jobs/script.js";
 import {

@@ -1,7 +1,7 @@
 /** The statistics of the queues in the job table. Ready and failed jobs are counted in the index, and recent done jobs are sampled. */
 
 import { type Fragment, listOf, q } from "../../../../participants/sql-branch/fragment.js";
-import type { Row } from "../../../databases/adapter.js";
+import type { Row } from "../../../../participants/sql-branch/key-branch.js";
 import { STAGE, TURN } from "../../../databases/jobs/layout.js";
 import type { Script } from "../../../databases/jobs/script.js";
 import { columns, inStage, type Sql } from "../../../databases/jobs/sql.js";

@@ -2,7 +2,7 @@
 
 import type { JobState } from "../../../../api/jobs.js";
 import { type Fragment, listOf, q, trusted } from "../../../../participants/sql-branch/fragment.js";
-import type { Row } from "../../../databases/adapter.js";
+import type { Row } from "../../../../participants/sql-branch/key-branch.js";
 import { STAGE } from "../../../databases/jobs/layout.js";
 import type { Script } from "../../../databases/jobs/script.js";
 import { columns, flag, inStage, numberIn, type Sql, textIn, withNumbers } from "../../../databases/jobs/sql.js";

@@ -1,7 +1,7 @@
 /** The one statement by which a process checks all queues that it has subscribed to. */
 
 import { type Fragment, q } from "../../../../participants/sql-branch/fragment.js";
-import type { Row } from "../../../databases/adapter.js";
+import type { Row } from "../../../../participants/sql-branch/key-branch.js";
 import { STAGE } from "../../../databases/jobs/layout.js";
 import { columns, INDEX_ORDER, inStage, type Sql } from "../../../databases/jobs/sql.js";
 import { cleanupIn } from "../cleanup.js";

@@ -6,10 +6,10 @@ import { until } from "../../../../../cli/terminal/polling.js";
 import { openEtcdEngine } from "../../../../../runtime/addons/etcd/engine.js";
 import type { ClaimedJob } from "../../../../../runtime/addons/jobs/job-store.js";
 import { REFUSED_RESULT } from "../../../../../runtime/addons/jobs/outcomes.js";
-import { openCluster } from "../../../../../runtime/cluster/open.js";
 import { hiddenKey, hiddenParts } from "../../../../../runtime/encoding/hidden-keys.js";
 import { newId } from "../../../../../runtime/encoding/ids.js";
 import type { Engine } from "../../../../../runtime/engines/engine.js";
+import { openEmbedded } from "../../../../../runtime/open-embedded.js";
 import { dataOf, HOUR_MS, KEEP_MS, numbers, Processes, Scene } from "../../../../contract/jobs/scene.js";
 import { connect } from "../../../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
@@ -22,7 +22,7 @@ function sceneOn(t: Test, engine: Engine): Scene {
 }
 
 async function inCluster(t: Test): Promise<{ s: Scene; engine: Engine }> {
-  const engine = await openCluster({ temporary: true, replicas: 1 });
+  const engine = await openEmbedded({ temporary: true, replicas: 1 });
   return { s: sceneOn(t, engine), engine };
 }
 
@@ -177,7 +177,7 @@ t.test("a worker that has read ahead notices a job with a priority, and a cancel
 });
 
 t.test("a worker whose clock is ahead takes no lease and no part of a rate limit", async (t) => {
-  const engine = await openCluster({ temporary: true, replicas: 1 });
+  const engine = await openEmbedded({ temporary: true, replicas: 1 });
   const s = sceneOn(t, engine);
   await s.write(numbers(4).map((number) => s.sending(number)));
   const rateLimit = { max: 2, perMs: 60_000 };
