@@ -1,6 +1,6 @@
 /**
  * What an adapter provides so that its database can decide, prepare, and hold keys. Applications see only the public types that these
- * interfaces extend. runtime/participants/README.md lists the files of an adapter.
+ * interfaces extend. README.md lists the files of an adapter.
  */
 
 import type { Key, Value } from "../../../actors/transaction.js";
