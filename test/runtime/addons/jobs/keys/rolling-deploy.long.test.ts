@@ -1,4 +1,4 @@
-/** 0.11.0 and this checkout on one cluster or etcd. `jobs/tables/rolling-deploy.long.test.ts` has the same for SQL. */
+/** 0.11.0 and this checkout on one cluster or etcd. `../tables/rolling-deploy.long.test.ts` has the same for SQL. */
 
 import { connect, generous, open, serve } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
