@@ -6,7 +6,7 @@ const Order = z.object({ item: z.string(), count: z.int32().positive() });
 const STATUS = { conflict: 409, rule: 409, unavailable: 503, unknown: 504, request: 400, broken: 500 } as const;
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
-const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+const app = await join({ db: postgres(pool) });
 
 function placeOrder(id: string, { item, count }: z.infer<typeof Order>) {
   return app.transaction(

@@ -49,7 +49,7 @@ export function postgres<Given extends object>(
  * the deciding database of each transaction that uses it. A transaction can include only one such database.
  *
  * @example
- * const db = await join({ orders: postgres(pool, { schema: "ayes" }) });
+ * const db = await join({ orders: postgres(pool) });
  * await db.transaction(async (t) => {
  *   const orders = await t.join("orders");
  *   await orders.query("insert into orders (item) values ($1)", ["tea"]);

@@ -5,7 +5,7 @@ import { Pool } from "pg";
 import { isAdmin } from "./login.js";
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
-const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+const app = await join({ db: postgres(pool) });
 const dashboard = app.dashboard({
   base: "/admin/ayes",
   authorize: ({ headers, url }) => isAdmin(headers.get("cookie")) || Response.redirect(new URL("/login", url)),

@@ -18,7 +18,7 @@ export const OnWorkerEvent = (event: WorkerEvent) => SetMetadata(LISTENER, event
 
 async function connect() {
   const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
-  return { pool, app: await join({ db: postgres(pool, { schema: "ayes" }) }) };
+  return { pool, app: await join({ db: postgres(pool) }) };
 }
 
 type Connection = Awaited<ReturnType<typeof connect>>;

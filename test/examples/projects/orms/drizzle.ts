@@ -6,7 +6,7 @@ import { Pool } from "pg";
 const orders = pgTable("orders", { id: text().primaryKey(), item: text().notNull() });
 const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
 const db = drizzle(pool);
-const app = await join({ db: postgres(db, { schema: "ayes" }) });
+const app = await join({ db: postgres(db) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

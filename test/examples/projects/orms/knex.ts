@@ -2,7 +2,7 @@ import { join, postgres } from "ayes";
 import createKnex from "knex";
 
 const knex = createKnex({ client: "pg", connection: process.env.DATABASE_URL });
-const app = await join({ db: postgres(knex, { schema: "ayes" }) });
+const app = await join({ db: postgres(knex) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

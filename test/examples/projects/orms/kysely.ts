@@ -6,7 +6,7 @@ type Tables = { orders: { id: string; item: string } };
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL });
 const kysely = new Kysely<Tables>({ dialect: new PostgresDialect({ pool }) });
-const app = await join({ db: postgres(kysely, { schema: "ayes", pool }) });
+const app = await join({ db: postgres(kysely, { pool }) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

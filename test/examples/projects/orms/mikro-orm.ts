@@ -9,7 +9,7 @@ const Order = new EntitySchema<{ id: string; item: string }>({
 });
 const orm = await MikroORM.init({ clientUrl: url, entities: [Order] });
 const pool = new Pool({ connectionString: url });
-const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+const app = await join({ db: postgres(pool) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

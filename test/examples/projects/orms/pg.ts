@@ -2,7 +2,7 @@ import { join, postgres } from "ayes";
 import { Pool } from "pg";
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL });
-const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+const app = await join({ db: postgres(pool) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

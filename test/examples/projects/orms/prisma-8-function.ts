@@ -10,7 +10,7 @@ function prismaOver(client: PoolClient) {
 }
 
 export const pool = new Pool({ connectionString: process.env.DATABASE_URL });
-export const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+export const app = await join({ db: postgres(pool) });
 
 export function placeOrder(id: string, item: string): Promise<void> {
   return app.transaction(async (t) => {

@@ -5,7 +5,7 @@ import { contract } from "./prisma-8-contract.js";
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL });
 const db = prisma({ contract, pg: pool });
-const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+const app = await join({ db: postgres(pool) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 await db.transaction(async (tx) => {

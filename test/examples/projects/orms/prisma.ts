@@ -4,7 +4,7 @@ import { join, postgres } from "ayes";
 
 const adapter = new PrismaPg({ connectionString: process.env.DATABASE_URL });
 const prisma = new PrismaClient({ adapter });
-const app = await join({ db: postgres(prisma, { schema: "ayes" }) });
+const app = await join({ db: postgres(prisma) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 await prisma.$transaction(async (tx) => {

@@ -7,7 +7,7 @@ const sequelize = new Sequelize(url, { logging: false });
 const columns = { id: { type: DataTypes.STRING, primaryKey: true }, item: DataTypes.STRING };
 const Order = sequelize.define("orders", columns, { timestamps: false });
 const pool = new Pool({ connectionString: url });
-const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+const app = await join({ db: postgres(pool) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

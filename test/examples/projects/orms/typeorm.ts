@@ -6,7 +6,7 @@ const Order = new EntitySchema<{ id: string; item: string }>({
   columns: { id: { type: "text", primary: true }, item: { type: "text" } },
 });
 const source = new DataSource({ type: "postgres", url: process.env.DATABASE_URL, entities: [Order] });
-const app = await join({ db: postgres(await source.initialize(), { schema: "ayes" }) });
+const app = await join({ db: postgres(await source.initialize()) });
 const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();

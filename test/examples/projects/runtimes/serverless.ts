@@ -2,7 +2,7 @@ import { join, postgres } from "ayes";
 import { Pool } from "pg";
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL, max: 2 }).on("error", console.error);
-const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+const app = await join({ db: postgres(pool) });
 
 export async function handler({ orderId }: { orderId: string }) {
   await app.transaction(

@@ -5,7 +5,7 @@ import express from "express";
 import { Pool } from "pg";
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL });
-const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+const app = await join({ db: postgres(pool) });
 // Without this option, the SDK signs URLs with the checksum of an empty file.
 const client = new S3Client({ requestChecksumCalculation: "WHEN_REQUIRED" });
 const uploads = app.uploads("pictures", s3(client, { bucket: "shop" }));

@@ -3,7 +3,7 @@ import { Pool } from "pg";
 
 async function start() {
   const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
-  return join({ db: postgres(pool, { schema: "ayes" }) });
+  return join({ db: postgres(pool) });
 }
 
 const cache = globalThis as { ayes?: ReturnType<typeof start> };
