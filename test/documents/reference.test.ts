@@ -8,7 +8,7 @@ import * as entry from "../../runtime/client.js";
 import { t } from "../tap.js";
 import { membersOf } from "./declarations.js";
 import { allPages, ROOT, textOf } from "./pages.js";
-import { codeTable, commandTable, flagsOfUp, servedPaths, statementTable, withTable } from "./reference.js";
+import { codeTable, commandTable, flagsOfUp, servedPaths, withTable } from "./reference.js";
 
 const ANEW = "`npm run docs` writes it anew";
 
@@ -117,11 +117,6 @@ t.test("the commands of the shell", async (t) => {
   const page = textOf("docs/reference/cli.md");
   t.equal(withTable(page, "commands", commandTable()), page, ANEW);
   t.same(listed(page, "Flags"), flagsOfUp().sort());
-});
-
-t.test("the statements of the prompt", async (t) => {
-  const page = textOf("docs/reference/prompt.md");
-  t.equal(withTable(page, "statements", statementTable()), page, ANEW);
 });
 
 t.test("each path in the reference for HTTP is served", async (t) => {

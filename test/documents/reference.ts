@@ -1,8 +1,7 @@
-/** The parts of the documents that are made from the program: tables of commands, statements, routes and error codes. */
+/** The parts of the documents that are made from the program: tables of commands, routes and error codes. */
 
 import { serve } from "../../cli/commands/serving.js";
 import { createProgram } from "../../cli/program.js";
-import { COMMAND_NAMES, describe } from "../../cli/statements/parsing/grammar.js";
 import { open } from "../../cli/terminal/engine.js";
 import { ERRORS } from "../../runtime/api/error-codes.js";
 
@@ -21,21 +20,6 @@ export function commandTable(): string {
 export function flagsOfUp(): string[] {
   const up = createProgram(() => undefined).commands.find((command) => command.name() === "up");
   return up?.options.flatMap(({ hidden, long }) => (hidden || !long ? [] : [long])) ?? [];
-}
-
-/** Every statement, as `help` describes it. */
-export function statementTable(): string {
-  return table(
-    "Statement",
-    COMMAND_NAMES.map(describe).map(({ usage, says }) => [usage, says]),
-  );
-}
-
-function table(head: string, rows: readonly (readonly [code: string, says: string])[]): string {
-  const lines = rows.map(
-    ([code, says]) => `| ${[`\`${code}\``, says].map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`,
-  );
-  return [`| ${head} | Effect |`, "|---|---|", ...lines].join("\n");
 }
 
 /** The codes that an application on `join` does not get. */

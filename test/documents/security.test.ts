@@ -12,9 +12,16 @@ import { allPages, ROOT, textOf } from "./pages.js";
 const LIMITS_PAGE = "docs/reference/limits.md";
 /** The limits of a server, those during an outage, and those of the internal queues. */
 const limits = [
-  /^## Server limits$.*/ms.exec(textOf(LIMITS_PAGE)),
-  /^## Internal queues$.*/ms.exec(textOf("runtime/README.md")),
+  section(LIMITS_PAGE, "Server limits"),
+  section("runtime/server/LIMITS.md", "Requests and connections"),
+  section("runtime/cluster/LIMITS.md", "While a node hangs"),
+  section("runtime/addons/databases/LIMITS.md", "During an outage"),
+  section("runtime/README.md", "Internal queues"),
 ].join("");
+
+function section(page: string, heading: string): string {
+  return textOf(page).split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
+}
 
 /** The test of each limit, by the name of its row. */
 const TESTS: Readonly<Record<string, readonly string[]>> = {
