@@ -1,6 +1,6 @@
 /** Other systems that keep a value on three servers, each of which flushes its writes. */
 
-import { connect as connectHttp2 } from "node:http2";
+import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { Pool } from "pg";
 import { EtcdServer } from "../servers/etcd-server.js";
@@ -38,46 +38,54 @@ export async function startPostgres(): Promise<Peer> {
 }
 
 /** Over gRPC, as its own clients do: its gateway for JSON is slower. */
-export async function startEtcd(): Promise<Peer & { pids: number[] }> {
+export async function startEtcd(): Promise<Peer & Record<"get" | "putApart", Peer["put"]> & { pids: number[] }> {
   const server = await EtcdServer.start(3, { flushes: true });
   const [address = ""] = server.url().slice("etcd://".length).split(/[,/]/);
   const session = connectHttp2(`http://${address}`);
-  const headers = {
-    ":method": "POST",
-    ":path": "/etcdserverpb.KV/Put",
-    "content-type": "application/grpc",
-    te: "trailers",
-  };
+  const idle: ClientHttp2Session[] = [];
   return {
     pids: server.members.flatMap(({ processes }) => processes.slice(0, 1)),
-    put(key) {
-      return new Promise<void>((resolve, reject) => {
-        const request = session.request(headers);
-        let status: unknown;
-        request.on("trailers", (trailers) => {
-          status = trailers["grpc-status"];
-        });
-        request.on("error", reject);
-        request.on("close", () => (status === "0" ? resolve() : reject(new Error(`etcd answers ${status}`))));
-        request.resume();
-        request.end(putRequest(key));
-      });
+    put: (key) => callEtcd(session, "Put", key, VALUE),
+    async putApart(key) {
+      const own = idle.pop() ?? connectHttp2(`http://${address}`);
+      await callEtcd(own, "Put", key, VALUE);
+      idle.push(own);
+    },
+    async get(key) {
+      if (!(await callEtcd(session, "Range", key)).includes(VALUE)) throw new Error(`etcd has lost ${key}`);
     },
     async stop() {
-      session.close();
+      for (const one of [session, ...idle]) one.close();
       await server.stop();
     },
   };
 }
 
-/** The message of a put, with the header of gRPC: a key and a value below 128 bytes. */
-function putRequest(key: string): Buffer {
-  const message = Buffer.from(
-    `\n${String.fromCharCode(key.length)}${key}\x12${String.fromCharCode(VALUE.length)}${VALUE}`,
-  );
+/** Sends a message whose first fields are these texts, each below 128 bytes. Resolves with the undecoded response. */
+function callEtcd(session: ClientHttp2Session, method: string, ...fields: string[]): Promise<string> {
+  const message = Buffer.from(fields.map((text, at) => String.fromCharCode(8 * at + 10, text.length) + text).join(""));
   const header = Buffer.alloc(5);
   header.writeUInt32BE(message.length, 1);
-  return Buffer.concat([header, message]);
+  return new Promise((resolve, reject) => {
+    const path = `/etcdserverpb.KV/${method}`;
+    const request = session.request({
+      ":method": "POST",
+      ":path": path,
+      "content-type": "application/grpc",
+      te: "trailers",
+    });
+    let status: unknown;
+    let response = "";
+    request.on("trailers", (trailers) => {
+      status = trailers["grpc-status"];
+    });
+    request.on("data", (chunk) => {
+      response += chunk;
+    });
+    request.on("error", reject);
+    request.on("close", () => (status === "0" ? resolve(response) : reject(new Error(`etcd answers ${status}`))));
+    request.end(Buffer.concat([header, message]));
+  });
 }
 
 /** A primary and two replicas. `WAIT` blocks its connection, so each writing client has its own. The reads share one pipeline. */

@@ -77,7 +77,7 @@ type Systems = { readable: Record<string, Server>; all: Record<string, Peer>; co
 
 async function startAll(beside?: string): Promise<Systems> {
   const cluster = await open({ temporary: true, aborts: "throw" });
-  const [ayes, redis] = [await startAyes(HERE, []), await startRedis()];
+  const [ayes, redis, etcd] = [await startAyes(HERE, []), await startRedis(), await startEtcd()];
   const readable: Record<string, Server> = {
     Ayes: ayes,
     "Ayes, embedded": {
@@ -87,10 +87,12 @@ async function startAll(beside?: string): Promise<Systems> {
     },
     ...(beside !== undefined && { "the other build": await startAyes(resolve(beside), []) }),
     Redis: redis,
+    etcd,
   };
-  const all = { ...readable, etcd: await startEtcd(), PostgreSQL: await startPostgres() };
+  const all = { ...readable, PostgreSQL: await startPostgres() };
   const variants = {
     "Ayes, a connection for each client": ayes.putApart,
+    "etcd, a connection for each client": etcd.putApart,
     "Redis, one WAIT for many": redis.putTogether,
   };
   const concurrent = { ...putsOf(all), ...worksOf(variants, (put, count) => put(keyOf(count))) };
