@@ -3,8 +3,8 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path/posix";
 import { fileURLToPath } from "node:url";
-import { SHORT_SUITE } from "./runner/costs.js";
-import { t } from "./tap.js";
+import { SHORT_SUITE } from "./runner/selection.js";
+import { contains, t } from "./tap.js";
 import { filesBelow } from "./tree.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
@@ -43,8 +43,6 @@ const CORE = /^(actors|storage|runtime\/(nodes|cluster|engines|participants))\//
 const LINES_MOST = 400;
 const FUNCTION_LINES_MOST = 50;
 const FILES_MOST = 25;
-/** With the compiler, this much processor time takes two cores three minutes. */
-const SHORT_SUITE_MOST_S = 300;
 
 /** A package is the secret of these files. */
 const SECRETS: Record<string, RegExp> = {
@@ -359,11 +357,10 @@ t.test("no polling loop of a test runs without a limit", async (t) => {
   t.same(wrongs(loops, tests), [], "use until, or timeLimit from test/limits.ts");
 });
 
-t.test("the short suite stays within its budget, and reaches every source folder", async (t) => {
-  const listed = sources.filter(({ path }) => SHORT_SUITE.has(path));
-  t.equal(listed.length, SHORT_SUITE.size, "every file in test/runner/short-suite.txt exists");
-  const seconds = [...SHORT_SUITE.values()].reduce((sum, cost) => sum + cost, 0);
-  t.ok(seconds <= SHORT_SUITE_MOST_S, `its lines add up to ${Math.round(seconds)} s`);
+t.test("the short suite has no long file, and reaches every source folder", async (t) => {
+  const listed = sources.filter(({ path }) => SHORT_SUITE.includes(path));
+  t.equal(listed.length, SHORT_SUITE.length, "every file in test/runner/short-suite.txt exists");
+  t.notMatch(SHORT_SUITE.join("\n"), contains(".long."));
   const reached = listed.flatMap(({ path, imports }) => [
     path,
     ...imports.map((target) => `test/${resolve(path, target)}`),

@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The upgrade tests build the last release from the history, and the gate finds the changed files there.
+          # The upgrade tests build the last release from the history.
           fetch-depth: 0
           persist-credentials: false
       # Git refuses a repository that belongs to another user.

@@ -70,5 +70,5 @@ function notRun(file: string, result: "skip" | "fail", reason: string): Ended {
   const totals: Totals = { total: 1, pass: 0, fail: 0, skip: 0, todo: 0, [result]: 1 };
   const skipped = result === "skip" ? [`all tests (${reason})`] : [];
   const output = reason.replaceAll(/^/gm, "# ");
-  return { file, passed: result === "skip", tookMs: 0, workedMs: 0, totals, skipped, output };
+  return { file, passed: result === "skip", tookMs: 0, totals, skipped, output };
 }

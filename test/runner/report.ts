@@ -22,13 +22,12 @@ const NOISE = /^\s*$|^ *1\.\.\d+$|node_modules\/tap\/index\.js:\d+:\d+\)?$/;
 
 export const READABLE: Format = {
   opening: () => "",
-  file: ({ file, passed, totals, tookMs, workedMs, output }) => {
+  file: ({ file, passed, totals, tookMs, output }) => {
     const counts = [`${totals.pass} passed`];
     if (totals.fail > 0) counts.push(`${totals.fail} failed`);
     if (totals.skip > 0) counts.push(`${totals.skip} skipped`);
-    const times = workedMs > 0 ? `${seconds(tookMs)}, processor time ${seconds(workedMs)}` : seconds(tookMs);
     const requirements = [...output.matchAll(REQUIREMENT)].map(([, words]) => `     ok: ${words}\n`);
-    return `${passed ? "ok  " : "FAIL"} ${file}: ${counts.join(", ")} (${times})\n${requirements.join("")}`;
+    return `${passed ? "ok  " : "FAIL"} ${file}: ${counts.join(", ")} (${seconds(tookMs)})\n${requirements.join("")}`;
   },
   remark: (line) => `${line}\n`,
   closing: ({ pass, fail }) => `${pass} passed, ${fail} failed\n`,

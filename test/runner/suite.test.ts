@@ -9,8 +9,8 @@ import { until } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { contains, type Test, t } from "../tap.js";
-import { costLines, leftOutLines, outgrownLines, SHORT_SUITE } from "./costs.js";
 import { RETRIED } from "./retries.js";
+import { SHORT_SUITE } from "./selection.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const SUITE = fileURLToPath(new URL("./suite.js", import.meta.url));
@@ -24,7 +24,6 @@ const PRELUDE = `
   appendFileSync("runs", "start " + name + "\\n");
   process.on("exit", () => appendFileSync("runs", "end " + name + "\\n"));`;
 const LISTED = "dist/test/documents/tutorials.long.test.mjs";
-const NO_TIMES = process.platform !== "linux" && "only Linux gives the processor time of child processes";
 /** `stalls.ts` begins a thread's first stall within this time. */
 const LONGEST_GAP_MS = 12_000;
 const PASSES = "t.pass();";
@@ -149,59 +148,13 @@ t.test("--tap prints every assertion as TAP", async (t) => {
   t.match(stdout, /^ {4}ok 1 - one$.*^ {4}not ok 1 - two$.*\n# \{ total: 2, pass: 1, fail: 1 \}\n$/ms);
 });
 
-t.test("--costs adds the processor time by folder and the most expensive files", { skip: NO_TIMES }, async (t) => {
-  const idle = `appendFileSync("runs", "pid " + process.pid + "\\n"); ${PASSES}`;
-  // The runner cannot separate the times of files that end together, so the busy file waits until the idle process is reaped.
-  const busy = `import { existsSync } from "node:fs";
-    const started = process.cpuUsage();
-    while (process.cpuUsage(started).user + process.cpuUsage(started).system < 1_500_000);
-    const idlePid = () => /^pid (.+)$/m.exec(readFileSync("runs", "utf8"))?.[1] ?? "self";
-    while (existsSync("/proc/" + idlePid()) && process.uptime() < 60) await new Promise((resolve) => setTimeout(resolve, 20));
-    ${PASSES}`;
-  const { stdout } = runFiles(t, { "test/idle/a.mjs": idle, "test/busy/b.mjs": busy }, {}, ["--costs"]);
-  t.match(stdout, /^processor time by folder: .*\n +[\d.]+ s +\d+ % +test\/busy\n +[\d.]+ s +\d+ % +test\/idle\n/m);
-  const [, seconds] =
-    /most expensive files.*\n +([\d.]+) s .* test\/busy\/b\.mjs\n .* test\/idle\/a\.mjs\n/.exec(stdout) ?? [];
-  t.ok(Number(seconds) >= 1.4, `${seconds} s`);
-});
-
-t.test("the costs add up by folder, and only twenty files are named", async (t) => {
-  const costs = Array.from({ length: 30 }, (_, index) => ({
-    file: `test/${index < 10 ? "cli" : "runtime/addons/jobs"}/deep/${index}.test.ts`,
-    workedMs: 1000 * index,
-    tookMs: 60_000,
-  }));
-  const lines = costLines(costs).map((line) => line.trim().replaceAll(/ +/g, " "));
-  t.same(lines.slice(0, 3), [
-    "processor time by folder: 7.3 min in all",
-    "390.0 s 90 % test/runtime/addons/jobs",
-    "45.0 s 10 % test/cli",
-  ]);
-  t.equal(lines[4], "29.0 s 60.0 s test/runtime/addons/jobs/deep/29.test.ts");
-  t.equal(lines.length, 24);
-  t.same(costLines([{ file: "a.ts", workedMs: 0, tookMs: 5 }]), [], "a system that gives no times gets no table");
-});
-
-t.test("a file is reported as outgrown on a fast machine and on a slow one", async (t) => {
-  const listed = new Map(Array.from({ length: 30 }, (_, index) => [`${index}.ts`, 2]));
-  for (const slowness of [0.5, 1, 4]) {
-    const costs = [...listed.keys(), "unlisted.ts"].map((file) => {
-      const seconds = { "7.ts": 9, "8.ts": 4, "unlisted.ts": 60 }[file] ?? 2;
-      return { file, workedMs: 1000 * seconds * slowness, tookMs: 0 };
-    });
-    t.same(outgrownLines(costs, listed), ["OUTGROWN: 7.ts costs 9.0 s, but its line in test/runner says 2 s"]);
-    t.same(outgrownLines(costs.slice(0, 10), listed), [], "a few files do not show the speed of the machine");
-  }
-});
-
 t.test("npm test runs the listed files, and the other selections have all the rest", async (t) => {
   const listed = (...words: string[]): string[] => runSuite(ROOT, ["--list", ...words]).stdout.match(/.+/g) ?? [];
   const short = listed().sort();
-  t.same(short, [...SHORT_SUITE.keys()].sort());
+  t.same(short, SHORT_SUITE.toSorted());
   t.same([...short, ...listed("--long"), ...listed("--examples")].sort(), listed("--all").sort());
-  t.same(leftOutLines(["test/cli/a.test.ts", "test/crash/b.test.ts", "test/crash/sagas/c.test.ts"]), [
-    "left out: 2 in test/crash, 1 in test/cli",
-  ]);
+  const kinds = listed("--all").map((file) => (file.includes(".long.") ? "L" : "s"));
+  t.match(kinds.join(""), /^L+s+$/, "the long files begin first");
 });
 
 t.test("--stalls blocks the test's thread, and a thread that starts without its flags", async (t) => {
@@ -247,7 +200,6 @@ t.test("each file is in exactly one shard", async (t) => {
   t.same([...first, ...second].sort(), listed("1/1").sort());
   t.ok(first.length - second.length <= 1 && second.length > 100);
   t.match(runSuite(ROOT, ["--shard", "3/2"]), { status: 2, stderr: /K from 1 to N/ });
-  t.match(runSuite(ROOT, ["--changed", "no-such-revision"]), { status: 2, stderr: /git / });
 });
 
 t.test("a missing server is a named skip, and a failure under CI", async (t) => {
@@ -279,7 +231,7 @@ t.test("a folder stands for its test files, so that no script needs a shell that
   t.same(listed("test/package/", "--all"), inPackage);
   t.same(
     listed("test/package", "test/package/manifest.test.ts"),
-    inPackage.filter((file) => !file.includes(".long.") || SHORT_SUITE.has(file)),
+    inPackage.filter((file) => !file.includes(".long.")),
   );
   t.match(runSuite(ROOT, ["docs"]), { status: 2, stderr: /No test file to run in docs/ });
   const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));

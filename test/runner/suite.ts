@@ -13,7 +13,6 @@ import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { MADE_OF } from "../../runtime/support/entry-files.js";
 import { bundledTest, bundleTests } from "./bundle.js";
-import { type Cost, costLines, leftOutLines, outgrownLines } from "./costs.js";
 import { isExample, runExample } from "./examples.js";
 import { failureLines, READABLE, seconds, TAP } from "./report.js";
 import { isRetried } from "./retries.js";
@@ -29,8 +28,6 @@ const SOURCES = fileURLToPath(new URL("../../../test/", import.meta.url));
 /** These files test the built pages of the dashboard. */
 const NEEDS_PAGES = /(^|\/)test\/(browser|package)\//;
 const PAGES = fileURLToPath(new URL("../../cli/dashboard-page/embedded.cjs", import.meta.url));
-/** With `--changed`, this many files run before all others, so that a closely related example does not wait until the end. */
-const CLOSEST = 30;
 /** Building the shared bundle costs more than it saves for fewer files. Without it, a failure names its line in the source. */
 const BUNDLED_FROM = 5;
 /** Files at once: they also wait, for disks and for what shall happen. */
@@ -60,20 +57,17 @@ async function run(file: string): Promise<Ended> {
 }
 
 const beganAt = performance.now();
-const { chosen, revision, leftOut, hasStalls, hasLateCommits, showsCosts, takesAll, onlyLists, isSerial, printsTap } =
-  select();
-const format = printsTap ? TAP : READABLE;
-const files = chosen.map(({ file }) => file);
-const listing = chosen.map(({ file, reason }) => (reason ? `${file} (${reason})` : file));
-if (onlyLists) {
-  await new Promise((resolve) => process.stdout.write(listing.map((line) => `${line}\n`).join(""), resolve));
+const { files, isShortSuite, options } = select();
+const format = options.tap ? TAP : READABLE;
+if (options.list) {
+  await new Promise((resolve) => process.stdout.write(files.map((file) => `${file}\n`).join(""), resolve));
   process.exit(0);
 }
-if (takesAll) process.env[TAKE_ALL] = "1";
+if (options["every-case"]) process.env[TAKE_ALL] = "1";
 process.env.AYES_TEST_SEED = String(seed);
 // Each test file starts with the flags of this process.
-if (hasStalls) process.execArgv.push("--import", new URL("./stalls.js", import.meta.url).href);
-if (hasLateCommits) process.execArgv.push(`--require=${join(SOURCES, "runner", "late-commits.cjs")}`);
+if (options.stalls) process.execArgv.push("--import", new URL("./stalls.js", import.meta.url).href);
+if (options["late-commits"]) process.execArgv.push(`--require=${join(SOURCES, "runner", "late-commits.cjs")}`);
 if (files.some((file) => NEEDS_PAGES.test(file)) || !existsSync(PAGES))
   execSync("npm run --silent build:dashboard", { cwd: join(SOURCES, ".."), stdio: ["ignore", 2, 2] });
 // Bundles have no source maps. Without this stamp, nodes start from the compiled modules until the next build.
@@ -86,16 +80,16 @@ const failed: Ended[] = [];
 const failedOnce: Ended[] = [];
 const flaky: Ended[] = [];
 const skipped: string[] = [];
-const runs: Cost[] = [];
+let reported = 0;
 
 function remark(...lines: string[]): void {
   process.stdout.write(lines.map(format.remark).join(""));
 }
 
 function report(ended: Ended): void {
-  const { file, passed, tookMs, workedMs } = ended;
-  runs.push({ file, tookMs, workedMs });
-  process.stdout.write(format.file(ended, runs.length));
+  const { file, passed } = ended;
+  reported += 1;
+  process.stdout.write(format.file(ended, reported));
   for (const kind of Object.keys(totals) as (keyof Totals)[]) totals[kind] += ended.totals[kind];
   if (!passed) failed.push(ended);
   if (ended.skipped.length > 0) skipped.push(`${file}: ${ended.skipped.join(", ")}`);
@@ -120,7 +114,7 @@ function processorTimes(): { idle: number; all: number } {
 }
 
 async function runAll(some: readonly string[]): Promise<void> {
-  if (isSerial) return runConcurrently(some, 1, 1);
+  if (options.serial) return runConcurrently(some, 1, 1);
   await runConcurrently(
     some.filter((file) => !isExample(file)),
     FEWEST,
@@ -161,16 +155,9 @@ for (const signal of ["SIGTERM", "SIGHUP"] as const) {
     process.kill(process.pid, signal);
   });
 }
-const atFirst = processorTimes();
 process.stdout.write(format.opening(files.length));
 remark(`Running ${files.length} test files on Node ${process.versions.node}, with AYES_TEST_SEED=${seed}.`);
-if (revision === undefined) await runAll(files);
-else {
-  remark(`The changes since ${revision} can affect these files, the most closely related first:`);
-  remark(...listing.map((line) => `  ${line}`));
-  await runAll(files.slice(0, CLOSEST));
-  await runAll(files.slice(CLOSEST));
-}
+await runAll(files);
 for (const first of failedOnce) {
   const second = await run(first.file);
   report(second);
@@ -178,18 +165,11 @@ for (const first of failedOnce) {
 }
 for (const first of flaky) explain("FLAKY", first);
 for (const ended of failed) explain("FAILED", ended);
-if (showsCosts) {
-  const atLast = processorTimes();
-  const idle = Math.round((100 * (atLast.idle - atFirst.idle)) / (atLast.all - atFirst.all));
-  const lines = [...costLines([...runs, ...failedOnce]), ...outgrownLines(runs), ...leftOutLines(leftOut)];
-  remark(...lines, `the processors were idle for ${idle} % of the time`);
-}
 remark(`The run took ${seconds(performance.now() - beganAt)}, with AYES_TEST_SEED=${seed}.`);
-if (leftOut.length > 0)
-  remark(`This was the short suite. \`npm run test:all\` also runs ${leftOut.length} other files.`);
+if (isShortSuite) remark("This was the short suite. `npm run test:all` runs every file.");
 if (flaky.length > 0) remark(`${flaky.length} flaky: ${flaky.map(({ file }) => file).join(", ")}`);
 // Without database servers, the names of the short suite's skipped tests would fill the screen.
-const namesSkipped = skipped.length > 0 && (leftOut.length === 0 || showsCosts);
+const namesSkipped = skipped.length > 0 && !isShortSuite;
 remark(`${totals.skip} skipped${namesSkipped ? `: ${skipped.join("; ")}` : ""}`);
 remark(...failed.map(({ file }) => `failed: ${file}`));
 process.stdout.write(format.closing(totals));

@@ -4,7 +4,6 @@
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { TAKE_ALL } from "../sample.js";
 
@@ -27,14 +26,12 @@ export type Ended = {
   file: string;
   passed: boolean;
   tookMs: number;
-  /** Of processors, with all processes below it but those that outlived their parents. Only Linux tells. */
-  workedMs: number;
   totals: Totals;
   /** The name of each skipped test, with the reason if the test gives one. */
   skipped: string[];
   output: string;
 };
-type Run = Pick<Ended, "tookMs" | "workedMs" | "output"> & { code: number | null; signal: string | null };
+type Run = Pick<Ended, "tookMs" | "output"> & { code: number | null; signal: string | null };
 type RunOptions = { cwd?: string; onLine?: (line: string) => void };
 type FileOptions = {
   /** Receives the first line that shows a failure, while the file is still running. */
@@ -44,19 +41,7 @@ type FileOptions = {
 };
 type Findings = Pick<Ended, "totals" | "skipped"> & { warning?: string | undefined };
 
-const OWN_TIMES = "/proc/self/stat";
-const TICK_MS = 10;
-let countedMs = 0;
 const running = new Set<ChildProcess>();
-
-/** The processor time of the child that has just ended: by so much that of all ended children has grown. */
-function takeWorkedMs(): number {
-  if (!existsSync(OWN_TIMES)) return 0;
-  const fields = readFileSync(OWN_TIMES, "utf8").split(") ")[1]?.split(" ") ?? [];
-  const before = countedMs;
-  countedMs = (Number(fields[13]) + Number(fields[14])) * TICK_MS;
-  return countedMs - before;
-}
 
 export async function runFile(file: string, { onFailure, flags = [] }: FileOptions = {}): Promise<Ended> {
   let hasFailed = false;
@@ -86,12 +71,8 @@ export async function runProgram(words: readonly string[], limitS: number, { cwd
   const { NODE_OPTIONS: _options, NODE_EXTRA_CA_CERTS: _authorities, ...rest } = process.env;
   const env = { ...rest, TAP_TIMEOUT: String(limitS) };
   const child = spawn(process.execPath, words, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
-  let workedMs = 0;
   running.add(child);
-  child.once("exit", () => {
-    running.delete(child);
-    workedMs = takeWorkedMs();
-  });
+  child.once("exit", () => running.delete(child));
   const said: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => said.push(chunk));
   if (onLine) for (const input of [child.stdout, child.stderr]) createInterface({ input }).on("line", onLine);
@@ -104,18 +85,18 @@ export async function runProgram(words: readonly string[], limitS: number, { cwd
   });
   clearTimeout(hanging);
   for (const stream of [child.stdout, child.stderr]) stream.destroy();
-  return { code, signal, tookMs: performance.now() - beganAt, workedMs, output: Buffer.concat(said).toString() };
+  return { code, signal, tookMs: performance.now() - beganAt, output: Buffer.concat(said).toString() };
 }
 
 export function endedWith(file: string, run: Run, { totals, skipped, warning }: Findings): Ended {
-  const { code, signal, tookMs, workedMs, output } = run;
+  const { code, signal, tookMs, output } = run;
   const passed = code === 0 && totals.fail === 0 && totals.total > 0 && warning === undefined;
-  if (passed) return { file, passed, tookMs, workedMs, totals, skipped, output };
+  if (passed) return { file, passed, tookMs, totals, skipped, output };
   const end = signal ? `by ${signal}` : `with code ${code}${warning === undefined ? "" : ` and a warning: ${warning}`}`;
   const ending = `${output}\n# it ended ${end}\n`;
   // What ends without a statement that failed is a failure all the same.
   if (totals.fail === 0) for (const kind of ["total", "fail"] as const) totals[kind] += 1;
-  return { file, passed, tookMs, workedMs, totals, skipped, output: ending };
+  return { file, passed, tookMs, totals, skipped, output: ending };
 }
 
 function skippedIn(output: string): string[] {
