@@ -1,6 +1,6 @@
 /**
- * Copies the compiled tests to `dist/suite`, next to one bundle of the product that they all share. Loading the product's 500 modules
- * costs a process 0.8 s of processor time, and loading the bundle costs 0.2 s. Each module still exists once in a process.
+ * Copies the compiled tests to `dist/suite`, next to one bundle of the product that they all share. README.md says what that saves.
+ * Each module still exists once in a process.
  */
 
 import { createHash } from "node:crypto";

@@ -54,9 +54,8 @@ export async function runExample(file: string): Promise<Ended> {
   const tests = report.testResults.flatMap(({ assertionResults }) => assertionResults);
   const count = (wanted: string) => tests.filter(({ status }) => status === wanted).length;
   const skipped = tests.filter(({ status }) => status !== "passed" && status !== "failed");
-  const totals = { total: tests.length, pass: count("passed"), fail: count("failed"), skip: skipped.length, todo: 0 };
-  // The output of these runners is not TAP, so it is reported as comments.
-  const output = stripVTControlCharacters(run.output).replaceAll(/^(?=.)/gm, "# ");
+  const totals = { total: tests.length, pass: count("passed"), fail: count("failed"), skip: skipped.length };
+  const output = stripVTControlCharacters(run.output);
   return endedWith(file, { ...run, output }, { totals, skipped: skipped.map(({ fullName }) => fullName) });
 }
 
@@ -67,8 +66,7 @@ function prepare(): string | false {
 }
 
 function notRun(file: string, result: "skip" | "fail", reason: string): Ended {
-  const totals: Totals = { total: 1, pass: 0, fail: 0, skip: 0, todo: 0, [result]: 1 };
+  const totals: Totals = { total: 1, pass: 0, fail: 0, skip: 0, [result]: 1 };
   const skipped = result === "skip" ? [`all tests (${reason})`] : [];
-  const output = reason.replaceAll(/^/gm, "# ");
-  return { file, passed: result === "skip", tookMs: 0, totals, skipped, output };
+  return { file, passed: result === "skip", tookMs: 0, totals, skipped, output: reason };
 }

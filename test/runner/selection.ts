@@ -17,14 +17,12 @@ const OPTIONS = {
   "every-case": FLAG,
   stalls: FLAG,
   "late-commits": FLAG,
-  serial: FLAG,
   list: FLAG,
-  tap: FLAG,
   shard: { type: "string", default: "1/1" },
 } as const;
 
 export const USAGE =
-  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all] [--shard K/N] [--every-case] [--stalls] [--late-commits] [--serial] [--tap] [--list]";
+  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all] [--shard K/N] [--every-case] [--stalls] [--late-commits] [--list]";
 
 const SHORT_LIST = readFileSync(join(ROOT, "test/runner/short-suite.txt"), "utf8");
 /** The files of `npm test`. */

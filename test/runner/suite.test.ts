@@ -1,33 +1,23 @@
-/** The test runner: second runs, flaky files, skipped tests, missing servers, and files named by their source paths. */
+/** The test runner: its report, its selections, skipped tests, missing servers, and files named by their source paths. */
 
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Parser } from "tap-parser";
 import { until } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { contains, type Test, t } from "../tap.js";
-import { RETRIED } from "./retries.js";
 import { SHORT_SUITE } from "./selection.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const SUITE = fileURLToPath(new URL("./suite.js", import.meta.url));
-/** Every generated file logs its start and its end, and knows whether this is its first run. */
 const PRELUDE = `
-  import { appendFileSync, readFileSync } from "node:fs";
   import t from "${new URL("../node_modules/tap/index.js", import.meta.url)}";
-  import { skipUnlessChosen, skipWithout } from "${new URL("../requirements.js", import.meta.url)}";
-  const name = process.argv[1];
-  const isFirstRun = !readFileSync("runs", "utf8").includes("start " + name);
-  appendFileSync("runs", "start " + name + "\\n");
-  process.on("exit", () => appendFileSync("runs", "end " + name + "\\n"));`;
-const LISTED = "dist/test/documents/tutorials.long.test.mjs";
+  import { skipUnlessChosen, skipWithout } from "${new URL("../requirements.js", import.meta.url)}";`;
 /** `stalls.ts` begins a thread's first stall within this time. */
 const LONGEST_GAP_MS = 12_000;
 const PASSES = "t.pass();";
-const FAILS_ONCE = 't.notOk(isFirstRun, "the first run fails");';
 const NEEDS_A_SERVER = 't.test("orders", { skip: skipWithout("Oracle", false) }, async (t) => t.pass()); t.pass();';
 
 function runSuite(cwd: string, words: string[], variables: NodeJS.ProcessEnv = {}) {
@@ -38,27 +28,13 @@ function runSuite(cwd: string, words: string[], variables: NodeJS.ProcessEnv = {
 
 function runFiles(t: Test, files: Record<string, string>, variables?: NodeJS.ProcessEnv, flags: string[] = []) {
   const cwd = temporaryFolder(t);
-  writeFileSync(join(cwd, "runs"), "");
-  for (const [name, code] of Object.entries(files)) {
-    mkdirSync(dirname(join(cwd, name)), { recursive: true });
-    writeFileSync(join(cwd, name), `${PRELUDE}\n${code}`);
-  }
-  const result = runSuite(cwd, [...flags, ...Object.keys(files)], variables);
-  const runs = readFileSync(join(cwd, "runs"), "utf8").trimEnd().split("\n");
-  return { ...result, runs: runs.map((line) => line.replace(/ .*\//, " ")) };
+  for (const [name, code] of Object.entries(files)) writeFileSync(join(cwd, name), `${PRELUDE}\n${code}`);
+  return runSuite(cwd, [...flags, ...Object.keys(files)], variables);
 }
 
-t.test("a file that passes in its second run is named as flaky", async (t) => {
-  const { status, stdout, lastLines, runs } = runFiles(t, { [LISTED]: FAILS_ONCE, "b.mjs": PASSES });
-  t.equal(status, 0);
-  t.match(stdout, /^FLAKY: \S+tutorials\S+\n +not ok 1 - the first run fails$/m);
-  t.same(lastLines, [`1 flaky: ${LISTED}`, "0 skipped", "2 passed, 0 failed"]);
-  t.same(
-    runs.slice(4),
-    ["start tutorials.long.test.mjs", "end tutorials.long.test.mjs"],
-    "the second run begins after all other files have ended",
-  );
-});
+function listed(...words: string[]): string[] {
+  return runSuite(ROOT, ["--list", ...words]).stdout.match(/.+/g) ?? [];
+}
 
 t.test("a runner that is terminated takes its files along", { skip: process.platform === "win32" }, async (t) => {
   const [port] = await freePorts(1);
@@ -69,36 +45,12 @@ t.test("a runner that is terminated takes its files along", { skip: process.plat
   await until("the file has ended", isClosed);
 });
 
-t.test("a file that fails twice fails the run, and counts once", async (t) => {
-  const { status, stdout, runs } = runFiles(t, { [LISTED]: "t.fail();" });
-  t.equal(status, 1);
-  t.match(stdout, /\n0 passed, 1 failed\n$/);
-  t.notMatch(stdout, /^\d+ flaky/m);
-  t.equal(runs.length, 4);
-});
-
-t.test("only the listed files get a second run", async (t) => {
-  const { status, stdout, runs } = runFiles(t, {
-    "dist/test/contract/job-store.test.mjs": FAILS_ONCE,
-    "a.mjs": FAILS_ONCE,
-  });
-  t.equal(status, 1);
-  t.match(stdout, /\n0 passed, 2 failed\n$/);
-  t.match(stdout, contains("\nFAILING: a.mjs: not ok 1 - the first run fails\n"));
-  t.equal(runs.length, 4);
-  t.same(
-    RETRIED.filter((file) => !existsSync(join(ROOT, file))),
-    [],
-    "every listed file exists",
-  );
-});
-
 t.test("the seed is printed, and consecutive seeds reach every case and every pair of cases", async (t) => {
   const code = `import { sample, seeds } from "${new URL("../sample.js", import.meta.url)}";
-    t.pass("took " + sample(["a", "b"]) + sample([1, 2, 3], { outerStride: 2 }) + " " + seeds(2));`;
+    t.fail("took " + sample(["a", "b"]) + sample([1, 2, 3], { outerStride: 2 }) + " " + seeds(2));`;
   for (const [seed, taken] of ["a1,3 1,2", "b1,3 3,4", "a2 5,6", "b2 7,8"].entries()) {
     const variables = { AYES_TEST_SEED: String(seed), AYES_TEST_ALL: undefined };
-    const { stdout } = runFiles(t, { "a.mjs": code }, variables, ["--tap"]);
+    const { stdout } = runFiles(t, { "a.mjs": code }, variables);
     t.match(stdout, contains(`took ${taken}\n`));
     t.match(stdout, contains(`AYES_TEST_SEED=${seed}.\n`));
   }
@@ -114,8 +66,8 @@ t.test("the report has one line for each file, the failures in full, and the tot
   const passing = 't.test("quiet", async (t) => { for (let count = 0; count < 500; count += 1) t.pass(); });';
   const failing = `${passing}
     t.test("orders", async (t) => { console.log("a hint"); t.pass("right"); t.same({ total: 1 }, { total: 2 }, "the total"); });`;
-  const good = runFiles(t, { "a.mjs": passing, "b.mjs": PASSES }, {}, ["--serial"]).stdout.trimEnd().split("\n");
-  t.match(good, [
+  const good = runFiles(t, { "a.mjs": passing, "b.mjs": PASSES }).stdout.trimEnd().split("\n");
+  t.match(good.toSpliced(1, 2, ...good.slice(1, 3).sort()), [
     /^Running 2 test files on Node /,
     /^ok +a\.mjs: 500 passed \(/,
     /^ok +b\.mjs: 1 passed \(/,
@@ -127,6 +79,7 @@ t.test("the report has one line for each file, the failures in full, and the tot
   t.equal(status, 1);
   t.match(stdout, /^FAIL a\.mjs: 501 passed, 1 failed \(/m);
   t.match(stdout, /^FAILED: a\.mjs\n.*# Subtest: orders\n.*not ok 2 - the total\n.*total.*not ok 2 - orders/ms);
+  t.match(stdout, /^FAILING: a\.mjs: not ok 2 - the total$/m);
   t.match(stdout, contains("a hint"));
   t.notMatch(stdout, /Subtest: quiet|ok \d+ - (quiet|right)|Test\.runMain/);
   t.same(lastLines, ["0 skipped", "failed: a.mjs", "501 passed, 1 failed"]);
@@ -140,16 +93,7 @@ t.test("a file that ends inside a test is reported with the name of that test", 
   t.equal(lastLines[2], "0 passed, 1 failed");
 });
 
-t.test("--tap prints every assertion as TAP", async (t) => {
-  const { stdout } = runFiles(t, { "a.mjs": 't.pass("one");', "b.mjs": 't.fail("two");' }, {}, ["--tap", "--serial"]);
-  const events = Parser.parse(stdout, { strict: true });
-  const [, result] = events.find(([kind]) => kind === "complete") ?? [];
-  t.match(result, { count: 2, pass: 1, fail: 1, failures: [{ name: "b.mjs" }] });
-  t.match(stdout, /^ {4}ok 1 - one$.*^ {4}not ok 1 - two$.*\n# \{ total: 2, pass: 1, fail: 1 \}\n$/ms);
-});
-
 t.test("npm test runs the listed files, and the other selections have all the rest", async (t) => {
-  const listed = (...words: string[]): string[] => runSuite(ROOT, ["--list", ...words]).stdout.match(/.+/g) ?? [];
   const short = listed().sort();
   t.same(short, SHORT_SUITE.toSorted());
   t.same([...short, ...listed("--long"), ...listed("--examples")].sort(), listed("--all").sort());
@@ -160,11 +104,12 @@ t.test("npm test runs the listed files, and the other selections have all the re
 t.test("--stalls blocks the test's thread, and a thread that starts without its flags", async (t) => {
   const waits = `await new Promise((resolve) => setTimeout(resolve, ${LONGEST_GAP_MS}));`;
   const code = `import { Worker } from "node:worker_threads";
-    appendFileSync("thread.mjs", ${JSON.stringify(waits)});
+    import { writeFileSync } from "node:fs";
+    writeFileSync("thread.mjs", ${JSON.stringify(waits)});
     new Worker("./thread.mjs", { execArgv: [] });
-    ${waits} ${PASSES}`;
-  const { status, stdout } = runFiles(t, { "a.mjs": code }, {}, ["--stalls", "--tap"]);
-  t.equal(status, 0);
+    ${waits} t.fail("the report shows the output of a failed file");`;
+  const { stdout } = runFiles(t, { "a.mjs": code }, {}, ["--stalls"]);
+  t.match(stdout, /^FAILING: a\.mjs: not ok 1 - the report shows.*\n0 passed, 1 failed\n$/ms);
   for (const thread of [0, 1]) t.match(stdout, contains(`# thread ${thread} stalls for `));
 });
 
@@ -187,17 +132,17 @@ t.test("--late-commits delays a commit at replicas in threads and in processes",
   t.match(stdout, /\n3 passed, 0 failed\n$/);
 });
 
-t.test("tap's own command runs a TypeScript file", async (t) => {
+t.test("tap's own command runs a TypeScript file, also one that starts a cluster", async (t) => {
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TAP")));
-  const ran = spawnSync("npx tap test/actors/file.test.ts", { cwd: ROOT, env, shell: true, encoding: "utf8" });
-  t.match(ran, { status: 0, stdout: /^ok 1 - test\/actors\/file\.test\.ts .*total: (\d\d+), pass: \1 /ms });
+  const tap = (file: string) => spawnSync(`npx tap ${file}`, { cwd: ROOT, env, shell: true, encoding: "utf8" });
+  const plain = /^ok 1 - test\/actors\/file\.test\.ts .*total: (\d\d+), pass: \1 /ms;
+  t.match(tap("test/actors/file.test.ts"), { status: 0, stdout: plain });
+  t.match(tap("test/crash/portable.test.ts"), { status: 0, stdout: /ok \d+ - this process is refused a second time/ });
 });
 
 t.test("each file is in exactly one shard", async (t) => {
-  const listed = (shard: string): string[] =>
-    runSuite(ROOT, ["--all", "--list", "--shard", shard]).stdout.trim().split("\n");
-  const [first, second] = [listed("1/2"), listed("2/2")];
-  t.same([...first, ...second].sort(), listed("1/1").sort());
+  const [first = [], second = []] = ["1/2", "2/2"].map((shard) => listed("--all", "--shard", shard));
+  t.same([...first, ...second].sort(), listed("--all").sort());
   t.ok(first.length - second.length <= 1 && second.length > 100);
   t.match(runSuite(ROOT, ["--shard", "3/2"]), { status: 2, stderr: /K from 1 to N/ });
 });
@@ -222,11 +167,6 @@ t.test("AYES_TEST_DATABASE skips the tests of the other databases", async (t) =>
 });
 
 t.test("a folder stands for its test files, so that no script needs a shell that expands a pattern", async (t) => {
-  const listed = (...words: string[]): string[] =>
-    runSuite(ROOT, ["--list", ...words])
-      .stdout.trim()
-      .split("\n")
-      .sort();
   const inPackage = listed("--all").filter((file) => file.startsWith("test/package/"));
   t.same(listed("test/package/", "--all"), inPackage);
   t.same(

@@ -1,10 +1,4 @@
-/**
- * Runs test files. The closing lines show the failures, and name the flaky files and the skipped tests. `selection.ts` selects
- * the files, and `report.ts` has the formats.
- *
- * The runner of `tap` would start each file, and every process that a file starts, with loaders that watch what is
- * imported: they took half of the processor's time, and nobody looks at what they see.
- */
+/** Runs the test files that `selection.ts` selects. README.md says why this is not left to the runner of `tap`. */
 
 import { execSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
@@ -14,10 +8,9 @@ import { fileURLToPath } from "node:url";
 import { MADE_OF } from "../../runtime/support/entry-files.js";
 import { bundledTest, bundleTests } from "./bundle.js";
 import { isExample, runExample } from "./examples.js";
-import { failureLines, READABLE, seconds, TAP } from "./report.js";
-import { isRetried } from "./retries.js";
+import { failureLines, resultLines, seconds } from "./report.js";
 import { type Selection, selectionOf, USAGE } from "./selection.js";
-import { type Ended, killPrograms, runFile, type Totals } from "./test-file.js";
+import { type Ended, killPrograms, runFile } from "./test-file.js";
 // Both make starts cheap, and most of what a test takes is starts.
 import "./library.js";
 import "../../cli/build/bundle.js";
@@ -49,7 +42,7 @@ function select(): Selection {
 async function run(file: string): Promise<Ended> {
   if (isExample(file)) return runExample(file);
   const compiled = join(FOLDER, relative(SOURCES, resolve(file))).replace(/\.ts$/, ".js");
-  const onFailure = (line: string): void => remark(`FAILING: ${file}: ${line}`);
+  const onFailure = (line: string): void => console.log(`FAILING: ${file}: ${line}`);
   const program = usesBundle ? bundledTest(compiled) : compiled;
   if (!file.endsWith(".ts")) return { ...(await runFile(file, { onFailure })), file };
   const flags = usesBundle ? [] : ["--enable-source-maps"];
@@ -58,7 +51,9 @@ async function run(file: string): Promise<Ended> {
 
 const beganAt = performance.now();
 const { files, isShortSuite, options } = select();
-const format = options.tap ? TAP : READABLE;
+// `npx tap` builds with `--list`, and its files may serve the dashboard too.
+if (!existsSync(PAGES) || (!options.list && files.some((file) => NEEDS_PAGES.test(file))))
+  execSync("npm run --silent build:dashboard", { cwd: join(SOURCES, ".."), stdio: ["ignore", 2, 2] });
 if (options.list) {
   await new Promise((resolve) => process.stdout.write(files.map((file) => `${file}\n`).join(""), resolve));
   process.exit(0);
@@ -68,42 +63,19 @@ process.env.AYES_TEST_SEED = String(seed);
 // Each test file starts with the flags of this process.
 if (options.stalls) process.execArgv.push("--import", new URL("./stalls.js", import.meta.url).href);
 if (options["late-commits"]) process.execArgv.push(`--require=${join(SOURCES, "runner", "late-commits.cjs")}`);
-if (files.some((file) => NEEDS_PAGES.test(file)) || !existsSync(PAGES))
-  execSync("npm run --silent build:dashboard", { cwd: join(SOURCES, ".."), stdio: ["ignore", 2, 2] });
 // Bundles have no source maps. Without this stamp, nodes start from the compiled modules until the next build.
 if (process.env.NODE_V8_COVERAGE) rmSync(join(FOLDER, "..", "bundled", MADE_OF));
 const usesBundle = files.length >= BUNDLED_FROM && !process.env.NODE_V8_COVERAGE;
 if (usesBundle) await bundleTests();
-const totals: Totals = { total: 0, pass: 0, fail: 0, skip: 0, todo: 0 };
+const totals = { pass: 0, fail: 0, skip: 0 };
 const failed: Ended[] = [];
-/** The first runs of the files that get a second run. */
-const failedOnce: Ended[] = [];
-const flaky: Ended[] = [];
 const skipped: string[] = [];
-let reported = 0;
-
-function remark(...lines: string[]): void {
-  process.stdout.write(lines.map(format.remark).join(""));
-}
 
 function report(ended: Ended): void {
-  const { file, passed } = ended;
-  reported += 1;
-  process.stdout.write(format.file(ended, reported));
-  for (const kind of Object.keys(totals) as (keyof Totals)[]) totals[kind] += ended.totals[kind];
-  if (!passed) failed.push(ended);
-  if (ended.skipped.length > 0) skipped.push(`${file}: ${ended.skipped.join(", ")}`);
-}
-
-async function runFirstTime(file: string): Promise<void> {
-  const ended = await run(file);
-  if (ended.passed || !isRetried(file)) return report(ended);
-  failedOnce.push(ended);
-  explain("FAILED, and runs again alone", ended);
-}
-
-function explain(heading: string, { file, output }: Ended): void {
-  remark("", `${heading}: ${file}`, ...failureLines(output).map((line) => `  ${line}`), "");
+  console.log(resultLines(ended).join("\n"));
+  for (const kind of ["pass", "fail", "skip"] as const) totals[kind] += ended.totals[kind];
+  if (!ended.passed) failed.push(ended);
+  if (ended.skipped.length > 0) skipped.push(`${ended.file}: ${ended.skipped.join(", ")}`);
 }
 
 /** How long the processors had nothing to do so far, and how long they have run. */
@@ -111,17 +83,6 @@ function processorTimes(): { idle: number; all: number } {
   const times = cpus().map(({ times }) => times);
   const sum = (numbers: number[]) => numbers.reduce((one, other) => one + other, 0);
   return { idle: sum(times.map(({ idle }) => idle)), all: sum(times.flatMap((each) => Object.values(each))) };
-}
-
-async function runAll(some: readonly string[]): Promise<void> {
-  if (options.serial) return runConcurrently(some, 1, 1);
-  await runConcurrently(
-    some.filter((file) => !isExample(file)),
-    FEWEST,
-    MOST,
-  );
-  // The examples use the default time limits of other projects' libraries, so examples share only an idle processor.
-  await runConcurrently(some.filter(isExample), availableParallelism(), 2 * availableParallelism());
 }
 
 /** Runs `fewest` files at a time, and up to `most` files while the processors are idle. */
@@ -132,7 +93,7 @@ async function runConcurrently(some: readonly string[], fewest: number, most: nu
     const file = left.shift();
     if (file === undefined) return;
     running += 1;
-    await runFirstTime(file);
+    report(await run(file));
     running -= 1;
     if (running < fewest) await runNext();
   };
@@ -155,22 +116,16 @@ for (const signal of ["SIGTERM", "SIGHUP"] as const) {
     process.kill(process.pid, signal);
   });
 }
-process.stdout.write(format.opening(files.length));
-remark(`Running ${files.length} test files on Node ${process.versions.node}, with AYES_TEST_SEED=${seed}.`);
-await runAll(files);
-for (const first of failedOnce) {
-  const second = await run(first.file);
-  report(second);
-  if (second.passed) flaky.push(first);
-}
-for (const first of flaky) explain("FLAKY", first);
-for (const ended of failed) explain("FAILED", ended);
-remark(`The run took ${seconds(performance.now() - beganAt)}, with AYES_TEST_SEED=${seed}.`);
-if (isShortSuite) remark("This was the short suite. `npm run test:all` runs every file.");
-if (flaky.length > 0) remark(`${flaky.length} flaky: ${flaky.map(({ file }) => file).join(", ")}`);
+console.log(`Running ${files.length} test files on Node ${process.versions.node}, with AYES_TEST_SEED=${seed}.`);
+const ownFiles = files.filter((file) => !isExample(file));
+await runConcurrently(ownFiles, FEWEST, MOST);
+// The examples use the default time limits of other projects' libraries, so examples share only an idle processor.
+await runConcurrently(files.filter(isExample), availableParallelism(), 2 * availableParallelism());
+for (const { file, output } of failed) console.log(`\nFAILED: ${file}\n  ${failureLines(output).join("\n  ")}\n`);
+console.log(`The run took ${seconds(performance.now() - beganAt)}, with AYES_TEST_SEED=${seed}.`);
+if (isShortSuite) console.log("This was the short suite. `npm run test:all` runs every file.");
 // Without database servers, the names of the short suite's skipped tests would fill the screen.
-const namesSkipped = skipped.length > 0 && !isShortSuite;
-remark(`${totals.skip} skipped${namesSkipped ? `: ${skipped.join("; ")}` : ""}`);
-remark(...failed.map(({ file }) => `failed: ${file}`));
-process.stdout.write(format.closing(totals));
+console.log(`${totals.skip} skipped${skipped.length > 0 && !isShortSuite ? `: ${skipped.join("; ")}` : ""}`);
+for (const { file } of failed) console.log(`failed: ${file}`);
+console.log(`${totals.pass} passed, ${totals.fail} failed`);
 process.exitCode = failed.length > 0 ? 1 : 0;

@@ -21,7 +21,7 @@ const ORPHANS_MS = 10_000;
 const WARNING = /^\(node:\d+\) (?:\[\w+\] )?\w+: .*$/m;
 const NOT_OK = /^ *not ok \d/;
 
-export type Totals = { total: number; pass: number; fail: number; skip: number; todo: number };
+export type Totals = { total: number; pass: number; fail: number; skip: number };
 export type Ended = {
   file: string;
   passed: boolean;
@@ -117,6 +117,5 @@ function totalsIn(output: string): Totals {
     pass: count("pass", "pass"),
     fail: count("fail", "fail"),
     skip: count("skip", "skipped"),
-    todo: count("todo", "todo"),
   };
 }
