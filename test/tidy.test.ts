@@ -139,7 +139,6 @@ const entries = new Set([
   "test/browser/keep-pictures.ts",
   "test/combinations/run.ts",
   "test/crash/backups/backup-kills.ts",
-  "test/days/run.ts",
   "test/differential/run.ts",
   "test/runtime/engines/remote/bank.ts",
   "test/crash/files/file-kills.ts",

@@ -1,9 +1,10 @@
-/** What people do with a cluster. Each deed says what must come of it. */
+/** What people do with a cluster. Each deed throws if its result differs from the model. */
 
+import { deepEqual, ok, rejects } from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../cli/terminal/polling.js";
 import type { Operation, Value } from "../../runtime/api/operations.js";
-import type { Person } from "./person.js";
+import type { Person } from "./day-person.js";
 
 type Deed = (person: Person) => Promise<void>;
 
@@ -14,31 +15,31 @@ const LIFETIMES_MS = [1, 60, 300, 900, 3_600_000];
 const put: Deed = async (person) => {
   const [key, value] = [person.key("k"), person.thing()];
   person.committed(await person.db.put(key, value), `put ${key}`);
-  person.model.put(key, value);
+  person.model.set(key, { value });
 };
 
 const del: Deed = async (person) => {
   const key = person.key(person.random.pick(["k", "session"]));
   person.committed(await person.db.del(key), `del ${key}`);
-  person.model.del(key);
+  person.model.delete(key);
 };
 
 const get: Deed = async (person) => {
   const key = person.key(person.random.pick(["k", "session"]));
-  person.found(key, (await person.db.get(key)).value, "get");
+  person.found(key, (await person.db.get(key)).value);
 };
 
 /** A session: renewed, kept for good, or left to expire. */
 const session: Deed = async (person) => {
   const [key, value] = [person.key("session"), person.thing()];
   const ttlMs = person.random.pick(LIFETIMES_MS);
-  const leavesAt = performance.now() + ttlMs;
+  const expiresAt = performance.now() + ttlMs;
   person.committed(await person.db.put(key, value, { ttlMs }), `put ${key} for ${ttlMs} ms`);
-  person.model.put(key, value, leavesAt);
+  person.model.set(key, { value, expiresAt });
 };
 
 /** One after the other, each as soon as the one before has gone, and only then. */
-export const sessions: Deed = async (person) => {
+const sessions: Deed = async (person) => {
   for (let round = 0; round < 3; round += 1) {
     const key = `${person.name}/short`;
     const lease = { ttlMs: person.random.pick([1, 100]), checks: [{ key, is: "absent" } as const] };
@@ -47,10 +48,10 @@ export const sessions: Deed = async (person) => {
   }
 };
 
-export const scan: Deed = async (person) => {
+const scan: Deed = async (person) => {
   const { entries } = await person.db.scan({ prefix: `${person.name}/`, limit: 1000 });
   const found = new Map(entries.map(({ key, value }) => [String(key), value]));
-  for (const key of new Set([...found.keys(), ...person.model.keys()])) person.found(key, found.get(key), "scan");
+  for (const key of new Set([...found.keys(), ...person.model.keys()])) person.found(key, found.get(key));
 };
 
 const together: Deed = async (person) => {
@@ -58,11 +59,11 @@ const together: Deed = async (person) => {
   const operations = keys.map((key): Operation => {
     return person.random.chance(0.3) ? { op: "del", key } : { op: "put", key, value: person.thing() };
   });
-  const checks = keys.map((key) => ({ key, is: person.model.get(key) === undefined ? "absent" : "exists" }) as const);
+  const checks = keys.map((key) => ({ key, is: person.model.has(key) ? "exists" : "absent" }) as const);
   person.committed(await person.db.transact(operations, { checks }), "a transaction");
   for (const operation of operations) {
-    if (operation.op === "put") person.model.put(String(operation.key), operation.value as Value);
-    else if (operation.op === "del") person.model.del(String(operation.key));
+    if (operation.op === "put") person.model.set(String(operation.key), { value: operation.value as Value });
+    else if (operation.op === "del") person.model.delete(String(operation.key));
   }
 };
 
@@ -74,7 +75,7 @@ const burst: Deed = async (person) => {
   const results = await Promise.all(wanted.map(({ key, value }) => person.db.put(key, value)));
   for (const [index, { key, value }] of wanted.entries()) {
     person.committed(results[index] ?? { outcome: "unknown" }, `put ${key} in a burst`);
-    person.model.put(key, value);
+    person.model.set(key, { value });
   }
 };
 
@@ -89,7 +90,7 @@ const compute: Deed = async (person) => {
     return value;
   });
   person.committed(result, "a function");
-  if (result.outcome === "committed") person.model.put(target, result.value);
+  if (result.outcome === "committed") person.model.set(target, { value: result.value });
 };
 
 /** Throws when it has written: nothing of that stays. */
@@ -99,11 +100,7 @@ const changeMind: Deed = async (person) => {
     t.put(person.key("k"), "never");
     throw reason;
   });
-  const thrown = await ended.then(
-    () => undefined,
-    (error: unknown) => error,
-  );
-  person.expect(thrown === reason, `a function that throws rejects with ${thrown}`);
+  await rejects(ended, (thrown) => thrown === reason);
 };
 
 const count: Deed = async (person) => {
@@ -121,13 +118,12 @@ const once: Deed = async (person) => {
   const pay = () => person.db.transact([{ op: "add", key, delta: 30 }], { id });
   const results = person.random.chance(0.5) ? [await pay(), await pay()] : await Promise.all([pay(), pay()]);
   for (const result of results) person.committed(result, `paying under the id ${id}`);
-  person.model.put(key, Number(person.model.get(key) ?? 0) + 30);
+  person.model.set(key, { value: Number(person.model.get(key)?.value ?? 0) + 30 });
 };
 
 /** Its program ends in the middle of a request; the next one asks again under the same id. */
 const vanish: Deed = async (person) => {
-  const link = await person.again?.();
-  if (!link) return;
+  const link = await person.connect();
   const key = `${person.name}/paid`;
   const operations: Operation[] = [{ op: "add", key, delta: 1 }];
   const id = `${person.name}-vanishes-${person.random.next()}`;
@@ -139,35 +135,47 @@ const vanish: Deed = async (person) => {
   await link.close();
   await lost;
   person.committed(await person.db.transact(operations, { id }), "asking again after the connection was lost");
-  person.model.put(key, Number(person.model.get(key) ?? 0) + 1);
+  person.model.set(key, { value: Number(person.model.get(key)?.value ?? 0) + 1 });
 };
 
 const file: Deed = async (person) => {
   const { files } = person.db;
   const path = `${person.name}/${person.random.whole(1, 3)}.txt`;
-  if (person.files.get(path) !== undefined && person.random.chance(0.3)) {
+  if (person.paths.has(path) && person.random.chance(0.3)) {
     person.committed(await files.delete(path), `delete ${path}`);
-    person.files.del(path);
+    person.paths.delete(path);
     return;
   }
   const content = `${JSON.stringify(person.thing())}\n`.repeat(person.random.pick([1, 100, 10_000]));
   person.committed(await files.write(path, content), `write ${path}`);
-  person.files.put(path, content);
+  person.paths.add(path);
   const found = await (await files.read(path)).text();
-  person.expect(found === content, `${path} has ${found.length} characters, not ${content.length}`);
+  ok(found === content, `${path} has ${found.length} characters, not ${content.length}`);
 };
 
 const list: Deed = async (person) => {
   const { files } = await person.db.files.list({ prefix: `${person.name}/` });
-  const found = files.map(({ path }) => path).sort();
-  const wanted = person.files.keys().sort();
-  person.expect(found.join() === wanted.join(), `the files are ${found}, not ${wanted}`);
+  deepEqual(files.map(({ path }) => path).sort(), [...person.paths].sort());
 };
 
 const rest: Deed = (person) => sleep(person.random.skewed(0, 600));
 
-/** The most common ones more often. */
-export const DEEDS: readonly Deed[] = [
-  ...[put, put, get, get, session, session, sessions, scan, rest, rest],
-  ...[del, together, burst, compute, changeMind, count, once, vanish, file, list],
-];
+const COMMON = { put, get, session, rest };
+export const DEEDS = {
+  ...COMMON,
+  sessions,
+  scan,
+  del,
+  together,
+  burst,
+  compute,
+  changeMind,
+  count,
+  once,
+  vanish,
+  file,
+  list,
+};
+export type DeedName = keyof typeof DEEDS;
+/** The common deeds appear twice, so that they are drawn twice as often. */
+export const DEED_NAMES = [...Object.keys(COMMON), ...Object.keys(DEEDS)] as DeedName[];
