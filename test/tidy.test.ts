@@ -86,7 +86,7 @@ const SECRETS: Record<string, RegExp> = {
   "playwright-core": /^test\/browser\//,
 };
 
-/** What a pure core must not know. The compiler already keeps Node out. */
+/** What the actors must not know. The compiler already keeps Node out. */
 const IMPURE = /\b(Date|Math\.random|async|await|Promise|performance|setTimeout|setImmediate|console|process)\b/;
 
 /** The exceptions cast to a generic type that the compiler cannot evaluate, or to a type of a library. */
@@ -145,7 +145,6 @@ const entries = new Set([
   "test/crash/folders/folder-kills.ts",
   "test/crash/participants/store-kills.ts",
   "test/crash/sagas/kills.ts",
-  "test/runtime/addons/jobs/worker-program.ts",
   "test/crash/matrix/write-matrix.ts",
   "test/documents/write.ts",
   "test/machines/advice/run.ts",
@@ -232,7 +231,7 @@ t.test("folders that lie side by side import in no circle", async (t) => {
   t.same(circles, []);
 });
 
-t.test("the core is pure", async (t) => {
+t.test("the actors are pure", async (t) => {
   const core = sources.filter(({ path }) => path.startsWith("actors/"));
   const foreign = ({ imports }: Source) => imports.filter((target) => !target.startsWith("."));
   t.same(wrongs(foreign, core), [], "it imports nothing but itself");

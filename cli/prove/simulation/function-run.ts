@@ -1,5 +1,5 @@
 /**
- * Runs a transaction function for a simulated client. It reads, holds and retries as `runtime/functions` does, which also keeps
+ * Runs a transaction function for a simulated client. It reads, holds and retries as `runtime/transactions` does, which also keeps
  * its reads; but nothing here is promised: what comes next is called by the simulation.
  */
 

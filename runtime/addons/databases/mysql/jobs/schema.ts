@@ -1,4 +1,4 @@
-/** The job tables in MariaDB and MySQL. database/jobs/layout.ts explains their columns. */
+/** The job tables in MariaDB and MySQL. `../../jobs/layout.ts` explains their columns. */
 
 import {
   ADDED_COLUMNS,

@@ -1,4 +1,4 @@
-/** The job tables and their functions in PostgreSQL. database/jobs/layout.ts explains the columns. */
+/** The job tables and their functions in PostgreSQL. `../../jobs/layout.ts` explains the columns. */
 
 import {
   ADDED_COLUMNS,

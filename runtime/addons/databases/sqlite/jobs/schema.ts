@@ -1,4 +1,4 @@
-/** The job tables in SQLite. database/jobs/layout.ts explains their columns. */
+/** The job tables in SQLite. `../../jobs/layout.ts` explains their columns. */
 
 import {
   columnsWith,
