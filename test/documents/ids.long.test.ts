@@ -124,7 +124,7 @@ const ROWS: Record<string, Row> = {
     await t.rejects(cell.engine.app.transaction(fail, thrown), error);
     compare(t, saidIn(cell), await repeat(cell, {}, thrown));
   }),
-  "Other content after a commit": atOnce(async (t, cell, id) =>
+  "Another request with that id": atOnce(async (t, cell, id) =>
     compare(t, saidIn(cell), await repeat(cell, await commit(cell, { id }), { id, amount: 2 })),
   ),
   "A repetition that is too late": {

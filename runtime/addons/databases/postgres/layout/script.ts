@@ -106,7 +106,9 @@ function guardingPublic({ schema }: Schema): string[] {
   const [name, target] = [`public.${DECISIONS_TABLE}`, literalOf(schema)];
   const hasTable = `not ${lacksTable({ schema: "public", place: "public." }, DECISIONS_TABLE)}`;
   return [
-    when(hasTable, ["raise exception 'the tables of Ayes are in the schema public, so use that schema'"]),
+    when(hasTable, [
+      "raise exception 'the tables of Ayes are in the schema public, so print this script with --schema public'",
+    ]),
     when(`to_regtype('${name}') is null and has_schema_privilege('public', 'create')`, [
       `create domain ${name} as text`,
       `comment on domain ${name} is ${target}`,
