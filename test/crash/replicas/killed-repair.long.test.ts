@@ -15,8 +15,8 @@ import { type Told, violationsOf } from "./ledger.js";
 const PROGRAM = new URL("./auto-repair-program.js", import.meta.url);
 /** `steps` is one more than the flushes and renames of the repair. */
 const SETUPS = [
-  { hosts: "threads", hasOwnDisk: false, steps: 11 },
-  { hosts: "processes", hasOwnDisk: true, steps: 43 },
+  { hosts: "threads", hasOwnDisk: false, steps: 15 },
+  { hosts: "processes", hasOwnDisk: true, steps: 47 },
 ];
 const CASES = SETUPS.flatMap((one) => Array.from({ length: one.steps }, (_, index) => ({ ...one, step: index + 1 })));
 
