@@ -20,7 +20,7 @@ t.test("beyond one machine", { skip: NO_ETCD || NO_POSTGRES }, async (t) => {
   const folder = temporaryFolder(t);
   const database = `postgres://ayes@localhost/postgres?host=${server.folder}`;
   const inEtcd = (...words: string[]) => runAyes(folder, words, { AYES_URL: etcd.url() });
-  const inDatabase = (...words: string[]) => runAyes(folder, [...words, "--schema", "ayes"], { AYES_URL: database });
+  const inDatabase = (...words: string[]) => runAyes(folder, words, { AYES_URL: database });
   const type = (command: string): string =>
     typeAll(folder, [{ on: "", command, printed: [] }])
       .flat()

@@ -51,7 +51,9 @@ t.test("a request and a browser replace a picture", { skip: NO_S3 || SKIP.Postgr
   t.teardown(() => bucket.stop());
   await bucket.client.send(new CreateBucketCommand({ Bucket: "shop" }));
   const PORT = String((await freePorts(1))[0]);
-  const env = { ...bucket.variables, PORT, DATABASE_URL: database.url, NODE_ENV: "test" };
+  // The server's own role is named `ayes`, and for such a role the default schema is `public`.
+  await database.query("create role shop login superuser");
+  const env = { ...bucket.variables, PORT, DATABASE_URL: database.url.replace("//ayes@", "//shop@"), NODE_ENV: "test" };
   const server = new Child(compileRecipe(t.testdir()), [], { env });
   t.teardown(() => server.kill());
   const origin = `http://127.0.0.1:${PORT}`;

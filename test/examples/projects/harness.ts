@@ -35,12 +35,14 @@ export function usePostgres(): (...statements: string[]) => Promise<Database> {
   let count = 0;
   beforeAll(async () => {
     server = await PostgresServer.start({ max_prepared_transactions: 0 });
+    // The server's own role is named `ayes`, and for such a role the default schema is `public`.
+    await queryOnce(urlOf(server.options), "create role shop login superuser");
   }, TIMEOUT_MS);
   afterAll(() => server?.stop());
   return async (...statements) => {
     const database = `shop_${++count}`;
     await queryOnce(urlOf(server.options), `create database ${database}`);
-    const url = urlOf({ ...server.options, database });
+    const url = urlOf({ ...server.options, user: "shop", database });
     for (const statement of statements) await queryOnce(url, statement);
     const others = `from pg_stat_activity where datname = '${database}' and pid <> pg_backend_pid()`;
     return {
@@ -166,10 +168,7 @@ export async function lockOrders(database: Database) {
 /** Runs a worker for the queue "emails" in the test's process. The result lists the orders of the jobs that it has processed. */
 export async function startWorker(database: Database): Promise<() => string[]> {
   const pool = new Pool({ connectionString: database.url }).on("error", () => undefined);
-  const app = await joinDatabases(
-    { db: postgres(pool, { schema: "ayes" }) },
-    { log: () => undefined, aborts: "return" },
-  );
+  const app = await joinDatabases({ db: postgres(pool) }, { log: () => undefined, aborts: "return" });
   onTestFinished(() => app.close().then(() => pool.end()));
   const orderIds: string[] = [];
   app.work<{ orderId: string }>("emails", (job) => void orderIds.push(job.data.orderId));

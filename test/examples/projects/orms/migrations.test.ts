@@ -28,18 +28,9 @@ export const orders = pgTable("orders", { id: text().primaryKey(), item: text().
 
 describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   const createDatabase = usePostgres();
-  let shops = 0;
-
-  /** The server's own role is named like the schema `ayes`, which would put that schema first on its search path. */
-  async function createShop(): Promise<Database> {
-    const role = `shop${++shops}`;
-    const database = await createDatabase(`create role ${role} login superuser`);
-    const url = database.url.replace("//ayes@", `//${role}@`);
-    return { ...database, url, env: { DATABASE_URL: url } };
-  }
 
   test("Prisma wants to drop the tables in its schema, until they are moved", async () => {
-    const database = await createShop();
+    const database = await createDatabase();
     const { prisma, ayes } = projectOn(database);
     expect(await prisma("migrate", "dev", "--name", "first")).toMatchObject({ status: 0 });
     expect(await useWithoutSchema(database)).toEqual([expect.stringMatching(/which Prisma manages/)]);
@@ -53,7 +44,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   });
 
   test("the five lines of the tutorial give a Prisma application its first job, and no drift", async () => {
-    const database = await createShop();
+    const database = await createDatabase();
     const { prisma, write, folder } = projectOn(database);
     expect(await prisma("migrate", "dev", "--name", "first")).toMatchObject({ status: 0 });
     const [, diff = ""] =
@@ -72,7 +63,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   });
 
   test("the printed script is a Prisma migration, also in the shadow database", async () => {
-    const database = await createShop();
+    const database = await createDatabase();
     const { prisma, followManual } = projectOn(database);
     expect(await prisma("migrate", "dev", "--name", "first")).toMatchObject({ status: 0 });
     expect(await followManual("Prisma 5 to 7")).toMatchObject({ status: 0 });
@@ -82,7 +73,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   });
 
   test("drizzle-kit push wants to drop the tables in its schema, until they are moved", async () => {
-    const database = await createShop();
+    const database = await createDatabase();
     const { push, ayes } = projectOn(database);
     await push();
     await useWithoutSchema(database);
@@ -93,7 +84,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   });
 
   test("drizzle-kit push ignores the tables in their own schema", async () => {
-    const database = await createShop();
+    const database = await createDatabase();
     const { push } = projectOn(database);
     expect((await push()).output).toMatch(/Changes applied/);
     await runRecipe("drizzle", database);
@@ -102,7 +93,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   });
 
   test("the printed script is a Drizzle migration", async () => {
-    const database = await createShop();
+    const database = await createDatabase();
     const { push, followManual } = projectOn(database);
     await push();
     expect(await followManual("Drizzle")).toMatchObject({ status: 0 });
@@ -111,7 +102,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   });
 
   test("a Drizzle client causes the warning after a push, which leaves no table of migrations", async () => {
-    const database = await createShop();
+    const database = await createDatabase();
     await projectOn(database).push();
     expect(await useWithoutSchema(database)).toEqual([]);
     expect(await useWithoutSchema(database, drizzle)).toEqual([expect.stringMatching(/which Drizzle manages/)]);

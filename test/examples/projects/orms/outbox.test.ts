@@ -50,7 +50,7 @@ async function overTcp({ url }: Database): Promise<string> {
 
 async function send({ url }: Database, orderId: string): Promise<void> {
   const pool = new Pool({ connectionString: url });
-  const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+  const app = await join({ db: postgres(pool) });
   await app.send("emails", { orderId });
   await app.close();
   await pool.end();
