@@ -129,7 +129,7 @@ async function bundle(entries: readonly string[], dir: string, { output, placeOf
       ...(output.format === "cjs" ? [traceableLmdb(), requiredOnDemand(join(FOLDER, "runtime"))] : []),
       ...(entries.includes(SHELL) ? [chunksLoadedOnce(nameOf(CLIENT)), honoForSandboxes()] : []),
       places(placeOf),
-      compactCertificates(),
+      ...(output.format === "cjs" ? [compactPackages()] : []),
     ],
     ...(hasRealTimers && { transform: { inject: REAL_GLOBALS } }),
   });
@@ -141,14 +141,17 @@ async function bundle(entries: readonly string[], dir: string, { output, placeOf
   await build.close();
 }
 
-/** The chunk with node-forge, which makes certificates, loses its whitespace, which would add 100 kB to the package. All names stay. */
-function compactCertificates(): Plugin {
+/** The chunks of three large packages lose their whitespace, which would add 150 kB to the package. All names stay. */
+function compactPackages(): Plugin {
   return {
-    name: "compact-certificates",
+    name: "compact-packages",
     async generateBundle(_, files) {
       const { minifySync } = await import("rolldown/utils");
       for (const file of Object.values(files)) {
-        if (file.type === "chunk" && file.moduleIds.some((id) => id.includes(join("node_modules", "node-forge"))))
+        if (
+          file.type === "chunk" &&
+          file.moduleIds.some((id) => /node_modules.(node-forge|pino|prom-client)\b/.test(id))
+        )
           file.code = minifySync(file.fileName, file.code, { compress: false, mangle: false }).code;
       }
     },
