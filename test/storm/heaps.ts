@@ -45,8 +45,13 @@ const BOUNDED = new Set([
   "RecentChanges",
   // The table of comlink's FinalizationRegistry, whose size depends on the time since the last collection.
   "roots > proxyFinalizers",
+  // V8's table of strings keeps nothing alive, but a snapshot shows its edges as strong. Each string counts for its real owner.
+  "(Internalized strings)",
   Sizes.name,
 ]);
+
+/** V8 keeps these lists for its compiled code and for the templates of native objects. */
+const OF_V8 = new Set<string | undefined>(["dependent_code", "slow_template_instantiations_cache"]);
 
 /** For each repetition and owner. The smallest object takes more with its reference. */
 const TOLERATED_BYTES = 16;
@@ -133,11 +138,16 @@ function addSizes({ snapshot: { meta }, nodes, edges, strings }: Snapshot, sizes
     for (let edge = starts[node] as number; edge < (starts[node + 1] as number); edge += 3) {
       const type = meta.edge_types[0][edges[edge] as number];
       const target = (edges[edge + 2] as number) / width;
-      if (type === "weak" || owners[target] !== undefined) continue;
-      owners[target] = ownerBy(owner, name, type, strings[edges[edge + 1] as number]);
+      const edgeName = strings[edges[edge + 1] as number];
+      if (!isFollowed(type, edgeName) || owners[target] !== undefined) continue;
+      owners[target] = ownerBy(owner, name, type, edgeName);
       queue.push(target);
     }
   }
+}
+
+function isFollowed(edgeType: string | undefined, edgeName: string | undefined): boolean {
+  return edgeType === "internal" ? !OF_V8.has(edgeName) : edgeType !== "weak";
 }
 
 function ownerBy(owner: string, holder: string, edgeType: string | undefined, edgeName = ""): string {
