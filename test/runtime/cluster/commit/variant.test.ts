@@ -29,7 +29,8 @@ const CONDITIONS: Record<string, Partial<Facts>> = {
 };
 
 const manual = readFileSync(new URL("docs/architecture.md", ROOT), "utf8");
-const rows = [...manual.matchAll(/^\| (.+?) \|.+\| `([a-z-]+)\.ts` \|$/gm)].map(([, when = "", variant = ""]) => ({
+const table = manual.slice(manual.indexOf("| Used when"));
+const rows = [...table.matchAll(/^\| (.+?) \|.+\| `([a-z-]+)\.ts` \|$/gm)].map(([, when = "", variant = ""]) => ({
   when,
   variant,
 }));
