@@ -48,8 +48,7 @@ export async function differencesAreMarked(t: Test, visit: Visit, stage: Stage):
   const cut = (between: string[], on: boolean) => stage.tell("v1/links", { between, cut: on });
   await cut(["n1", "n2"], true);
   await cut(["n1", "n3"], true);
-  await stage.tell("v1/nodes/c1/crash", { at: "partial-decision", targets: ["n1"], restart: false });
-  stage.begin([{ op: "put", key: "other", value: 2 }]);
+  await stage.crashDuring([{ op: "put", key: "other", value: 2 }], { at: "partial-decision", targets: ["n1"] });
   await visit.see("tr.differs th", "other");
   t.same(await visit.texts("tr.differs td[data-name]"), ["2", "1", "1"]);
   await visit.open("doubt");
@@ -64,8 +63,7 @@ export async function differencesAreMarked(t: Test, visit: Visit, stage: Stage):
 /** Whoever presses the button sees it resolved. */
 export async function doubtIsExplained(t: Test, visit: Visit, stage: Stage): Promise<void> {
   await visit.open("doubt");
-  await stage.tell("v1/nodes/c1/crash", { at: "after-decision", restart: false });
-  stage.begin([{ op: "put", key: "doubtful", value: 1 }]);
+  await stage.crashDuring([{ op: "put", key: "doubtful", value: 1 }], { at: "after-decision" });
   await visit.see(".card p", /n1, n2, n3 have voted yes, and deciding alone could contradict c1.*down/);
   await visit.see(".card dd", /c1 is down\. Its log shows .* committed/);
   const [card = ""] = await visit.texts(".card");

@@ -35,8 +35,10 @@ const VIEWS: readonly [name: string, ready: string][] = [
 async function prepare(stage: Stage): Promise<{ told: string; blocked: string }> {
   await stage.tell("v1/jobs/mails", { data: { to: "ann@example.org", order: 7 } }, "jobs");
   await stage.run('put a 1; put ["accounts",5] {"owner":"Ann","balance":120}; write docs/hello.txt "hello"');
-  await stage.tell("v1/nodes/c1/crash", { at: "partial-decision", targets: ["n1"], restart: false });
-  stage.begin([{ op: "put", key: "told", value: "to some only" }]);
+  await stage.crashDuring([{ op: "put", key: "told", value: "to some only" }], {
+    at: "partial-decision",
+    targets: ["n1"],
+  });
   await stage.becomes("c1", "held");
   await until("n1 has told the others", async () => (await stage.run("get told")).includes("some only"));
   await stage.tell("v1/nodes/c1/restart", {});
@@ -47,8 +49,7 @@ async function prepare(stage: Stage): Promise<{ told: string; blocked: string }>
     return traces.length > 0;
   });
   await stage.inDoubt(0);
-  await stage.tell("v1/nodes/c1/crash", { at: "after-decision", restart: false });
-  stage.begin([{ op: "put", key: "doubtful", value: 1 }]);
+  await stage.crashDuring([{ op: "put", key: "doubtful", value: 1 }], { at: "after-decision" });
   await stage.inDoubt(1);
   return { told: await latest(stage, "key=told"), blocked: await latest(stage, "key=doubtful&outcome=undecided") };
 }

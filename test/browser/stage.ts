@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { until } from "../../cli/terminal/polling.js";
 import type { NodeState, Status } from "../../runtime/api/cluster/status.js";
+import { newId } from "../../runtime/encoding/ids.js";
 import { Shell } from "../cli/shell.js";
 import { temporaryFolder } from "../storage/folder.js";
 import type { Test } from "../tap.js";
@@ -62,9 +63,11 @@ export class Stage {
     return ((await this.tell("v1/statements", { text }, "statement")) as { text: string }).text;
   }
 
-  /** Sends a transaction that will not be answered soon. */
-  begin(operations: readonly object[]): void {
-    void this.tell("v1/transactions", { operations, deadlineMs: 2000 }).catch(() => undefined);
+  /** Sends a transaction in which the coordinator crashes, and stays down. The plan names it, so that no expiry takes its place. */
+  async crashDuring(operations: readonly object[], plan: object): Promise<void> {
+    const id = newId();
+    await this.tell("v1/nodes/c1/crash", { ...plan, txn: id, restart: false });
+    void this.tell("v1/transactions", { id, operations, deadlineMs: 2000 }).catch(() => undefined);
   }
 
   /** Blocks a write to a key: its coordinator crashes after the decision, and stays down. */
