@@ -249,7 +249,9 @@ export class Assembly {
 
   #gateOf(): WriteGate {
     const { shape } = this.#parts;
-    const isAwaited = (node: NodeId): boolean => !this.router.isUp(node) && isBeingRepaired(node, this.repairs.tasks);
+    // The router learns of a start before the coordinator does, which would abort a write in between.
+    const isAwaited = (node: NodeId): boolean =>
+      (!this.router.isUp(node) || this.supervisor.isReporting) && isBeingRepaired(node, this.repairs.tasks);
     return new WriteGate({
       router: this.router,
       commits: this.#commits,

@@ -42,6 +42,10 @@ export class FailureDetector {
     for (const other of others) if (isRunning(other)) this.report(other.host, child, false);
   }
 
+  get isReporting(): boolean {
+    return this.#words.size > 0;
+  }
+
   /**
    * Resolves when all reports are confirmed: only then does no node refuse a transaction because it takes another one
    * for down.

@@ -116,6 +116,11 @@ export class Supervisor {
     return child.state === "up" ? child.host : undefined;
   }
 
+  /** Whether a node has not yet confirmed a report of another node's start or end. */
+  get isReporting(): boolean {
+    return this.#detector.isReporting;
+  }
+
   /** Calls a node. Resolves with undefined if the node is not up, or the call fails. Throws `no-such-node`. */
   ask<T>(node: NodeId, call: Call<T>): Promise<T | undefined> {
     return callIfUp(this.#child(node), call);

@@ -306,6 +306,28 @@ t.test("a write with an id waits for a repair, and keeps its id if the deadline 
   t.match(await cluster.put("b", 1, { id: "hurried" }), COMMITTED);
 });
 
+t.test("a write waits until the other nodes know that the repaired replica is up", async (t) => {
+  const { data, cluster: first } = await used(t, {});
+  await first.close();
+  const [paused, restarted] = [deferred<void>(), deferred<void>()];
+  const { cluster } = await reopened(t, data, {
+    hosts: "processes",
+    log: ({ event, says }) => {
+      if (event === "node-starting" && says.includes("being repaired")) cluster.pause("c1").then(paused.resolve);
+      if (event === "node-restarted") restarted.resolve();
+    },
+  });
+  await crash(cluster, "n1");
+  const repaired = cluster.repair("n1");
+  await Promise.all([paused.promise, restarted.promise]);
+  const held = await cluster.put("a", 1, { id: "early", deadlineMs: 200 });
+  t.match(held, { outcome: "unknown", why: { detail: "n1 is being repaired" } });
+  const waiting = cluster.put("a", 1, { id: "early" });
+  await cluster.resume("c1");
+  t.match(await waiting, COMMITTED);
+  await repaired;
+});
+
 t.test("a repair logs that it could not read the commits of the old storage", async (t) => {
   const { data, cluster, log } = await used(t, {});
   const warnings = () => log.filter(({ event }) => event === "commits-unchecked");
