@@ -13,6 +13,7 @@ import { SEND_FUNCTION } from "../jobs/send-functions.js";
 import { dollarQuoted } from "../jobs/stored-function.js";
 import { ORDER_LOCKS } from "../keys/advisory-locks.js";
 import {
+  DEFAULT_SCHEMA,
   decisionTableIn,
   EXPLICIT_NOTE,
   FUNCTION_NAME,
@@ -56,7 +57,7 @@ export function blockOf(plan: Plan): string {
     moves && moving(plan),
     refusingNewer(home),
     when(lacksTable(plan.decisions, DECISIONS_TABLE), [
-      ...(plan.replacesPublic ? guardingPublic(home) : []),
+      ...(plan.replacesPublic ? guardingPublic(home) : refusingSecond(plan)),
       ...decisionTableIn(plan.decisions.place, isExplicit),
     ]),
     plan.alters && droppingIn(home.schema),
@@ -104,7 +105,7 @@ export function functionsOf({ home, decisions, isExplicit }: Plan): Map<string, 
 /** Leaves the same domain as a move, because all processes would prefer an installation that a process of 0.11.0 begins in `public`. */
 function guardingPublic({ schema }: Schema): string[] {
   const [name, target] = [`public.${DECISIONS_TABLE}`, literalOf(schema)];
-  const hasTable = `not ${lacksTable({ schema: "public", place: "public." }, DECISIONS_TABLE)}`;
+  const hasTable = `not ${lacksTable({ schema: "public" }, DECISIONS_TABLE)}`;
   return [
     when(hasTable, [
       "raise exception 'the tables of Ayes are in the schema public, so print this script with --schema public'",
@@ -112,6 +113,19 @@ function guardingPublic({ schema }: Schema): string[] {
     when(`to_regtype('${name}') is null and has_schema_privilege('public', 'create')`, [
       `create domain ${name} as text`,
       `comment on domain ${name} is ${target}`,
+    ]),
+  ];
+}
+
+/** A script that was printed for another database must not create empty tables, which would hide the existing ones. */
+function refusingSecond({ decisions, isExplicit }: Plan): string[] {
+  const marked = `obj_description(to_regtype(${literalOf(decisions.place + DECISIONS_TABLE)}), 'pg_type')`;
+  const hasDefault = `not ${lacksTable({ schema: DEFAULT_SCHEMA }, DECISIONS_TABLE)}`;
+  return [
+    `source := ${marked}`,
+    ...(isExplicit || decisions.schema !== "public" ? [] : [when(hasDefault, [`source := '${DEFAULT_SCHEMA}'`])]),
+    when("source is not null", [
+      "raise exception 'the tables of Ayes are in the schema %, so print this script with --schema %', source, source",
     ]),
   ];
 }
@@ -193,7 +207,7 @@ function when(condition: string, statements: readonly string[]): string {
 }
 
 /** `to_regclass` could answer from a cache that is older than the lock. */
-function lacksTable({ schema }: Schema, table: string): string {
+function lacksTable({ schema }: Pick<Schema, "schema">, table: string): string {
   return `not exists (select from pg_tables where schemaname = ${literalOf(schema)} and tablename = '${table}')`;
 }
 

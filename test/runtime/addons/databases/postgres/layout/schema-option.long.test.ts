@@ -244,6 +244,24 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     t.same(await db.schemas(), ["public"]);
   });
 
+  await t.test("a migration that was printed for public names the schema of a new installation", async (t) => {
+    const [db, older] = [await create(t), await create(t)];
+    await older.beginInPublic();
+    const scriptOf = async (flags = "") => (await older.ayes(`migrate --print${flags}`)).out;
+    await (await db.join()).put("a", 1);
+    const refusal = /are in the schema ayes, so print this script with --schema ayes/;
+    await t.rejects(db.query(await scriptOf()), refusal);
+    await t.rejects(db.query(await scriptOf(" --schema public")), refusal);
+    // An application that may not create objects in public leaves no domain there.
+    await db.query("drop domain public.ayes_decisions");
+    await t.rejects(db.query(await scriptOf()), refusal);
+    t.same(await db.schemas(), ["ayes"]);
+    await db.query(await scriptOf(" --schema ayes"));
+    t.equal((await (await db.join()).get("a")).value, 1, "the advice leads to the keys");
+    await db.query(await scriptOf(" --schema public"));
+    t.same(await db.schemas(), ["ayes", "public"], "a second installation is possible on request");
+  });
+
   await t.test("the default is refused next to an installation that the option has placed", async (t) => {
     const db = await create(t);
     await db.join("jobs");
