@@ -44,15 +44,19 @@ export const IN_APPLICATION = {
   },
 
   watches: (app) => {
-    const lasting = app.watch({ prefix: "watched/" });
+    const [lasting, changed] = [app.watch({ prefix: "watched/" }), new EventEmitter()];
+    // The writes of concurrent repetitions can share an event.
+    const follow = async (): Promise<void> => {
+      for await (const { changes } of lasting) for (const { key } of changes) changed.emit(String(key));
+    };
+    void follow();
     return async (index) => {
       const prefix = `watched/${index}/`;
       const watch = app.watch({ prefix });
       await Promise.all([watch.started, lasting.started]);
-      await committed(app.put(prefix, index));
-      await Promise.all([watch.next(), lasting.next()]);
-      await committed(app.del(prefix));
-      await Promise.all([watch.return(), lasting.next()]);
+      await Promise.all([once(changed, prefix), watch.next(), committed(app.put(prefix, index))]);
+      await Promise.all([once(changed, prefix), committed(app.del(prefix))]);
+      await watch.return();
     };
   },
 
