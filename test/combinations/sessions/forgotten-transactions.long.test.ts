@@ -35,6 +35,11 @@ async function forget({ app, pool }: Scene, ...first: string[]): Promise<() => P
   return () => (pool.adapter as Untyped).decider.decisions().then(() => sleep(100));
 }
 
+/** Holds all connections together. Knex would otherwise finish opening one later, and then lend that connection first. */
+async function borrowAtOnce(scene: Scene, count: number): Promise<void> {
+  if (count > 0) await scene.pool.borrow(() => borrowAtOnce(scene, count - 1));
+}
+
 async function waitForRollback(t: Test, { owner, orders }: Scene, meet: () => Promise<unknown>): Promise<void> {
   // The insert waits for the lock of the forgotten row.
   let isFree = false;
@@ -68,7 +73,8 @@ t.test("a transaction stays open if the pool would not have closed it", { skip }
       const scene = await start(t, latest(library), 5);
       POOLS[library]?.(scene.pool.db, IDLE_MS, 1);
       // Each connection gets the new timeout, so the pool closes the others first if this test stalls.
-      await Promise.all(Array.from({ length: 5 }, () => scene.pool.borrow((query) => query("select 1"))));
+      await scene.app.close();
+      await borrowAtOnce(scene, 5);
       const meet = await forget(scene);
       for (let round = 0; round < 15; round += 1) await meet();
       await scene.pool.borrow((query) => query("commit"));
