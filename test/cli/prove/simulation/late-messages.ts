@@ -61,6 +61,9 @@ export function playLate(
   cluster.network.latenessOf = (envelope) => {
     const { source, target, bodies } = envelope;
     for (const { kind } of bodies) sent({ source, target, kind });
+    // BACK2. A coordinator refuses new writes while its register does not answer. A client reports that as an abort.
+    for (const body of way.register === true ? bodies : [])
+      if (body.kind === "outcome" && body.refused?.code === "overloaded") history.tell(body.txn, "aborted");
     return late && isMeant(late, envelope) ? late.byMs : 0;
   };
   const requests = Array.from({ length: WRITES }, (_, index) => requestOf(way, index));

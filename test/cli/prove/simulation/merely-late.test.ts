@@ -5,13 +5,21 @@
 
 import { sample } from "../../../sample.js";
 import { t } from "../../../tap.js";
-import { DEADLINE_MS, type Late, latePlaces, playLate, WAYS } from "./late-messages.js";
+import { DEADLINE_MS, type Late, latePlaces, playLate, WAYS, type Way } from "./late-messages.js";
 
 /**
  * Longer than a vote waits for another transaction, than records rest and nodes wait before they ask, and than several of these;
  * then longer than the deadline, than questions after it, and than all of them.
  */
 const DELAYS_MS = [30, 150, 450, 1050, 1300, 5000];
+
+t.test("a write that follows an unanswered claim is refused, and changes nothing", async (t) => {
+  const way = WAYS["two phases, with a register"] as Way;
+  t.same(playLate(way, { source: "register", target: "c1", byMs: 5000 }), {
+    told: ["committed", "aborted"],
+    wrong: [],
+  });
+});
 
 let first = 0;
 for (const [name, way] of Object.entries(WAYS)) {
