@@ -47,6 +47,8 @@ const BOUNDED = new Set([
   "roots > proxyFinalizers",
   // V8's table of strings keeps nothing alive, but a snapshot shows its edges as strong. Each string counts for its real owner.
   "(Internalized strings)",
+  // V8 compacts its lists of weak references only from time to time. They keep nothing alive either.
+  "system / WeakArrayList",
   Sizes.name,
 ]);
 
