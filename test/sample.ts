@@ -40,3 +40,16 @@ export function seeds(count: number, first = 1): number[] {
 export function rounds(few: number, all: number): number {
   return takesAll ? all : few;
 }
+
+/** `.ci/run` without `--all` sets this variable, because it has only an hour. */
+const isGate = process.env.AYES_TEST_GATE !== undefined && !takesAll;
+
+/** Returns a sample of the cases in the gate, and all cases in any other run. */
+export function gateSample<T>(cases: readonly T[], sampling?: Sampling): T[] {
+  return isGate ? sample(cases, sampling) : [...cases];
+}
+
+/** Returns the first number of rounds in the gate, and the second in any other run. */
+export function gateRounds(few: number, usual: number): number {
+  return isGate ? few : usual;
+}
