@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { holds, MIB } from "../contract/files.js";
 import { GENEROUS } from "../fixture.js";
-import { sample } from "../sample.js";
+import { gateSample, sample } from "../sample.js";
 import { t } from "../tap.js";
 import { startApplication } from "./application.js";
 import { nameOf, usesSnapshots } from "./configurations.js";
@@ -21,7 +21,7 @@ const joined = plansOfCi()
   .filter((one) => one.keys === "first" && !(usesSnapshots(one) && one.pool === "one connection"));
 const byLibrary = new Map(joined.map((one) => [one.library, one]));
 
-for (const configuration of sample([...byLibrary.values()], { stride: 4 })) {
+for (const configuration of gateSample(sample([...byLibrary.values()], { stride: 4 }), { outerStride: 4 })) {
   t.test(nameOf(configuration), { skip: reasonToSkip(configuration) }, async (t) => {
     expectWarningsOf(configuration);
     const closers: (() => unknown)[] = [];

@@ -1,6 +1,6 @@
 /** Divides the covering array among test files. A file has one kind of first database, so it starts few servers. */
 
-import { sample } from "../sample.js";
+import { gateSample, sample } from "../sample.js";
 import type { Test } from "../tap.js";
 import { differencesIn } from "./check.js";
 import { type Database, nameOf } from "./configurations.js";
@@ -18,7 +18,7 @@ export function testShard(t: Test, database: Database, shard: number): void {
   filterExpectedWarnings();
   const all = plansOfCi().filter(({ configuration }) => configuration.database === database);
   const plans = sample(all, { stride: PARTS }).filter((_, place) => place % SHARDS[database] === shard - 1);
-  for (const plan of plans) {
+  for (const plan of gateSample(plans, { outerStride: PARTS })) {
     const { configuration, scenarios, queueScenarios } = plan;
     const count = scenarios.length + queueScenarios.length;
     const name = nameOf(configuration);

@@ -2,6 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { deferred } from "../../runtime/async/deferred.js";
+import { gateSample } from "../sample.js";
 import { FaultProxy, type Interceptor, type Rule, slowLink } from "../servers/fault-proxy.js";
 import { type Test, t } from "../tap.js";
 import { ENGINES, type Running } from "./bad-days/engines.js";
@@ -105,7 +106,7 @@ async function fullDay(t: Test, setting: Setting, isEtcd: boolean): Promise<void
 
 // The engines run side by side, because they mostly wait.
 t.jobs = Object.keys(ENGINES).length;
-for (const [name, { skip, start }] of Object.entries(ENGINES)) {
+for (const [first, [name, { skip, start }]] of Object.entries(ENGINES).entries()) {
   t.test(name, { skip }, async (t) => {
     const engine = await start(t);
     t.teardown(() => engine.stop());
@@ -114,10 +115,8 @@ for (const [name, { skip, start }] of Object.entries(ENGINES)) {
       setting.seeded = await seed((await sceneOf(t, setting)).app);
     });
     t.jobs = 2;
-    await Promise.all([
-      t.test("a link of 2 Mbit/s", (t) => slowDay(t, setting)),
-      t.test("a server that goes silent and returns", (t) => silentDay(t, setting)),
-    ]);
+    const days = Object.entries({ "a link of 2 Mbit/s": slowDay, "a server that goes silent and returns": silentDay });
+    await Promise.all(gateSample(days, { first }).map(([title, day]) => t.test(title, (t) => day(t, setting))));
     const noDisk = !engine.fill && "only root can mount a small disk";
     await t.test("full storage", { skip: noDisk }, (t) => fullDay(t, setting, name === "etcd"));
   });

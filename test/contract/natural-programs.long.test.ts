@@ -11,7 +11,7 @@ import { Random } from "../../cli/prove/simulation/random.js";
 import { poll } from "../../cli/terminal/polling.js";
 import { AyesError, mysql, postgres, type Store, sqlite } from "../../runtime/client.js";
 import { withDefaults } from "../fixture.js";
-import { rounds, seed } from "../sample.js";
+import { gateRounds, gateSample, rounds, seed } from "../sample.js";
 import { FaultProxy } from "../servers/fault-proxy.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
 import { temporaryFolder } from "../storage/folder.js";
@@ -21,7 +21,7 @@ import { ENGINES } from "./bad-days/engines.js";
 // Outages are reported, as they should be.
 process.removeAllListeners("warning");
 
-const CALLS = rounds(240, 900);
+const CALLS = gateRounds(160, rounds(240, 900));
 const CALLERS = 6;
 
 type Scene = { app: Store; fault(random: Random): Promise<void> };
@@ -132,7 +132,7 @@ function openAt(t: Test, url: string): Promise<Store> {
   return withDefaults.join({ db: pool instanceof Pool ? postgres(pool) : mysql(pool) });
 }
 
-for (const [name, { skip, start }] of Object.entries(ENGINES)) {
+for (const [name, { skip, start }] of gateSample(Object.entries(ENGINES))) {
   t.test(`${name}, with lost responses and connections`, { skip }, async (t) => {
     const engine = await start(t);
     const proxy = await FaultProxy.to(engine.target);

@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PoolConfig } from "pg";
 import { until } from "../../cli/terminal/polling.js";
+import { gateSample } from "../sample.js";
 import { NO_POSTGRES } from "../servers/postgres-server.js";
 import { t } from "../tap.js";
 import { ReplicatedPostgres, SinglePostgres } from "./postgres.js";
@@ -35,7 +36,7 @@ const WAITING =
   "from pg_stat_activity where wait_event = 'SyncRep' and query ~ 'prepare transaction|commit prepared|commit$'";
 const ORDER: Order = { name: "late", hasIdempotencyKey: false };
 
-for (const [name, { decides, lostBefore, pool, cancels }] of Object.entries(LAGS)) {
+for (const [name, { decides, lostBefore, pool, cancels }] of gateSample(Object.entries(LAGS))) {
   t.test(name, { skip: NO_POSTGRES }, async (t) => {
     const failing = await ReplicatedPostgres.start();
     t.teardown(() => failing.stop());

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../cli/terminal/polling.js";
 import { pauseFor } from "../limits.js";
-import { sample } from "../sample.js";
+import { gateSample, sample } from "../sample.js";
 import type { Breakpoint } from "../servers/breakpoint-proxy.js";
 import { type Test, t } from "../tap.js";
 import { SinglePostgres } from "./postgres.js";
@@ -46,7 +46,8 @@ type Step = Pick<Breakpoint, "statement" | "moment"> & { name: string; database:
 type HeldOrder = Order & { step: Step; answer: Promise<string>; heldAttempt?: string | undefined };
 
 export function testFailover<Failing extends Replicated>(failover: Failover<Failing>): void {
-  for (const [name, roles] of sample(Object.entries(ROLES), { stride: 3, first: failover.turn })) {
+  const third = sample(Object.entries(ROLES), { stride: 3, first: failover.turn });
+  for (const [name, roles] of gateSample(third, { first: 1, outerStride: 3 })) {
     t.test(name, { skip: failover.skip }, async (t) => {
       // Teardowns run in reverse order, so the shop closes before its databases stop.
       const failing = await failover.start();

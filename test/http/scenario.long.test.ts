@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { until } from "../../cli/terminal/polling.js";
 import { addToken } from "../../runtime/server/access/token-desk.js";
 import { connect, GENEROUS, open, serve, settled } from "../fixture.js";
+import { gateSample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 import { CLIENTS, type Client } from "./clients.js";
@@ -138,12 +139,13 @@ t.test("connect works through each proxy, and a stranger does not get in", async
   }
 });
 
-for (const [clientName, { skip, start }] of Object.entries(CLIENTS))
+// In the gate, each step runs once with each client and once with each entrance.
+for (const [clientPlace, [clientName, { skip, start }]] of Object.entries(CLIENTS).entries())
   t.test(clientName, { skip }, async (t) => {
     const client = start(folder);
     t.teardown(client.close);
-    for (const [entrance, url] of Object.entries(entrances))
-      for (const [step, run] of Object.entries(STEPS))
+    for (const [place, [entrance, url]] of Object.entries(entrances).entries())
+      for (const [step, run] of gateSample(Object.entries(STEPS), { stride: 3, first: clientPlace + place }))
         await t.test(`${step} with ${entrance}`, async (t) => {
           await settled(cluster);
           await run(t, askWith(client, url), `${clientName}-${entrance.replace(" ", "-")}`);

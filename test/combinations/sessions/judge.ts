@@ -5,7 +5,7 @@
 
 import { defaultDeadlines, serve } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { contains, type Test } from "../../tap.js";
 import { type Client, HAS_LIBRARIES, type Library } from "../client.js";
 import { casesOf, nameOf } from "./cases.js";
@@ -25,7 +25,7 @@ export function testSessions(t: Test, subject: Subject, shard: number, shards: n
     const server = await serve(cluster as Parameters<typeof serve>[0], { port: 0, chaos: false });
     t.teardown(() => server.close());
     const cases = [...casesOf(subject).entries()].filter(([place]) => place % shards === shard - 1);
-    for (const [place, one] of sample(cases, { stride: 3 })) {
+    for (const [place, one] of gateSample(sample(cases, { stride: 3 }), { outerStride: 3 })) {
       const library = subject.libraries[one.library] as Library;
       await t.test(nameOf(one), (t) =>
         compare(t, { one, name: `case${place}`, stage, clusterUrl: server.url, library }),

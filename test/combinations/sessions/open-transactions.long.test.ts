@@ -9,7 +9,7 @@ import { newId } from "../../../runtime/encoding/ids.js";
 import { join } from "../../fixture.js";
 import { NO_LIBRARIES } from "../../oldest/libraries.js";
 import { skipUnlessChosen } from "../../requirements.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { newPglite } from "../../servers/pglite-folder.js";
 import { SKIP } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
@@ -87,7 +87,7 @@ const CAUSES: Record<string, (t: Test, scene: Scene) => Promise<unknown>> = {
 for (const [first, [cause, leave]] of Object.entries(CAUSES).entries()) {
   const isTheirs = cause.endsWith("transaction");
   t.test(cause, { skip, jobs: isTheirs ? 4 : 16 }, async (t) => {
-    for (const row of sample(ROWS, { stride: 3, first })) {
+    for (const row of gateSample(sample(ROWS, { stride: 3, first }), { stride: 3, first, outerStride: 3 })) {
       void t.test(row.name, async (t) => {
         const scene = await start(t, row, POOL_SIZE);
         await leave(t, scene);
@@ -132,7 +132,8 @@ t.test(
   "a pool without another connection is refused until the transaction has ended",
   { skip, jobs: 12 },
   async (t) => {
-    for (const row of ROWS.filter(({ fate, library }) => fate === "kept" || library.endsWith("postgres.js"))) {
+    const rows = ROWS.filter(({ fate, library }) => fate === "kept" || library.endsWith("postgres.js"));
+    for (const row of gateSample(rows, { stride: 3 })) {
       void t.test(row.name, async (t) => {
         const scene = await start(t, row, 1);
         const { app, pool, warnings } = scene;
@@ -164,7 +165,7 @@ t.test(
   "a script gets its connection back between the BEGIN and the COMMIT that it sends through a pool",
   { skip },
   async (t) => {
-    for (const library of ["pg", "Drizzle over pg", "TypeORM", "Knex", "Kysely", "mysql2"]) {
+    for (const library of gateSample(["pg", "Drizzle over pg", "TypeORM", "Knex", "Kysely", "mysql2"])) {
       await t.test(library, async (t) => {
         const scene = await start(t, latest(library), POOL_SIZE);
         const { app, pool, orders } = scene;
@@ -299,7 +300,7 @@ t.test("the application's wrappers of a library still apply to the transactions 
 });
 
 t.test("the hooks of a library learn the outcome of a prepared transaction", { skip }, async (t) => {
-  for (const row of ROWS.filter(({ library }) => /Knex|TypeORM/.test(library))) {
+  for (const row of gateSample(ROWS.filter(({ library }) => /Knex|TypeORM/.test(library)))) {
     await t.test(row.name, async (t) => {
       const { app, pool, orders, owner } = await start(t, row, POOL_SIZE);
       await app.close();
@@ -345,7 +346,8 @@ t.test(
           ...(showsClass && { getPrototypeOf: () => Object.getPrototypeOf(tx) }),
         },
       );
-    for (const row of ROWS.filter(({ library }) => /^(Drizzle|TypeORM)/.test(library))) {
+    const rows = ROWS.filter(({ library }) => /^(Drizzle|TypeORM)/.test(library));
+    for (const row of gateSample(rows, { stride: 3 })) {
       await t.test(row.name, async (t) => {
         const { app, pool, orders } = await start(t, row, POOL_SIZE);
         const order = (id: string, showsClass: boolean) =>

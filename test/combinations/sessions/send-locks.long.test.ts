@@ -5,6 +5,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import type { Store } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
+import { gateSample } from "../../sample.js";
 import { MariadbServer } from "../../servers/mariadb-server.js";
 import { MysqlServer } from "../../servers/mysql-server.js";
 import { PostgresServer } from "../../servers/postgres-server.js";
@@ -69,7 +70,7 @@ t.test("PostgreSQL", { skip: POSTGRES.skip || NO_LIBRARIES }, async (t) => {
     return observe().finally(() => admin.query(`select pg_cancel_backend(pid) ${STALLED}`).then(() => committing));
   };
 
-  for (const [name, library] of Object.entries(POSTGRES.libraries)) {
+  for (const [name, library] of gateSample(Object.entries(POSTGRES.libraries))) {
     await t.test(name, async (t) => {
       const { app, client, begin } = await start(t, library, { address: server.options });
       const locksOf = async (write: (tx: object) => unknown) => {
@@ -109,7 +110,8 @@ for (const [product, Server] of [
     t.teardown(() => server.stop());
     const address = server.options;
     const other = await start(t, mysql2Client, { address, variables: { innodb_lock_wait_timeout: "5" } });
-    for (const [name, library] of [...Object.entries(libraries), ...ormsOn(product)]) {
+    const first = product === "MariaDB" ? 0 : 1;
+    for (const [name, library] of gateSample([...Object.entries(libraries), ...ormsOn(product)], { first })) {
       await t.test(name, async (t) => {
         const { app, begin } = await start(t, library, { address });
         await begin(async (tx) => {

@@ -6,7 +6,7 @@ import type { Engine } from "../../../runtime/engines/engine.js";
 import { connectRemote } from "../../../runtime/engines/remote/engine.js";
 import { open, serve } from "../../fixture.js";
 import { DATABASES, type Database } from "../../runtime/addons/jobs/joined.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
@@ -59,7 +59,7 @@ const KINDS: Record<string, Kind> = {
 
 const RULES = Object.entries({ ...CLAIM_RULES, ...LEASE_RULES, ...CHANGE_RULES, ...SEQUENCE_RULES });
 
-/** Kinds that run the same code share the rules. Under every seed, each rule meets the keys and each dialect of SQL. */
+/** Kinds that run the same code share the rules. Outside the gate, each rule meets the keys and each dialect of SQL. */
 const SHARES: Record<string, { stride: number; first: number }> = {
   "a cluster": { stride: 2, first: 0 },
   etcd: { stride: 2, first: 1 },
@@ -86,7 +86,10 @@ export function testJobStores(on: "keys" | "tables"): void {
       const processes = new Processes([await openEngine(), await openEngine()], false);
       try {
         if (name.startsWith("tables")) t.ok(processes.hasOwnStore, "the database keeps its jobs in tables");
-        for (const [rule, test] of sample(RULES, SHARES[name] ?? { stride: 1 })) {
+        const share = SHARES[name] ?? { stride: 1 };
+        // The gate takes half of each share. PostgreSQL and SQLite take different halves, so every rule still runs.
+        const half = { first: name === "tables in SQLite" ? 1 : 0, outerStride: share.stride };
+        for (const [rule, test] of gateSample(sample(RULES, share), half)) {
           await t.test(rule, (t) => test(t, new Scene(processes)));
         }
         t.strictSame(processes.warnings, [], "no background work has failed");

@@ -5,14 +5,16 @@ import { timeLimit } from "../../limits.js";
 import { nextRandom } from "../../random.js";
 import { collect } from "../../runtime/engines/files/collecting.js";
 import { PLACES, startPlace } from "../../runtime/engines/files/places.js";
-import { rounds, sample } from "../../sample.js";
+import { gateSample, rounds, sample } from "../../sample.js";
 import { sampledKinds } from "../../servers/sql-servers.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { FileKiller } from "./file-killer.js";
 import { storedViolations } from "./file-load.js";
 
-for (const kind of [...sampledKinds("MariaDB"), ...sample(["SQLite", "etcd"] as const)]) {
+const kinds = [...sampledKinds("MariaDB"), ...sample(["SQLite", "etcd"] as const)];
+
+for (const kind of gateSample(kinds, { outerStride: 2 })) {
   t.test(kind, { skip: PLACES[kind] }, async (t) => {
     const place = await startPlace(t, kind);
     const killer = new FileKiller({ data: place.url, hosts: "threads", files: 21, temporary: temporaryFolder(t) });

@@ -1,6 +1,6 @@
 /** Programs are killed and stopped in commits over several stores: all stores agree, with each other and with what was told. */
 
-import { rounds, sample } from "../../sample.js";
+import { gateRounds, gateSample, rounds, sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_MARIADB } from "../../servers/mariadb-server.js";
 import { NO_POSTGRES } from "../../servers/postgres-server.js";
@@ -21,9 +21,11 @@ t.test("a cluster in the program decides for PGlite, a folder and objects, or PG
 
 t.test("a cluster decides for databases, or one of them for all", { skip: NO_POSTGRES || NO_MARIADB }, (t) => {
   const sqlite: readonly Decider[] = NO_SQLITE ? [] : ["keys-till"];
-  return judge(t, sample(["embedded", "connected", "keys-orders", "stock", ...sqlite]), rounds(4, 50));
+  const deciders = sample<Decider>(["embedded", "connected", "keys-orders", "stock", ...sqlite]);
+  return judge(t, gateSample(deciders, { first: 1, outerStride: 2 }), gateRounds(2, rounds(4, 50)));
 });
 
 t.test("many programs at the same time end what dead ones have promised", { skip: NO_POSTGRES || NO_MARIADB }, (t) => {
-  return judge(t, NO_ETCD ? ["orders"] : ["orders", "etcd"], rounds(4, 100), rounds(3, 5));
+  const deciders: Decider[] = NO_ETCD ? ["orders"] : gateSample(["orders", "etcd"], { first: 1 });
+  return judge(t, deciders, gateRounds(3, rounds(4, 100)), rounds(3, 5));
 });

@@ -14,7 +14,7 @@ import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { join } from "../../fixture.js";
 import { nextRandom } from "../../random.js";
 import { temporaryFolder } from "../../runtime/addons/uploads/scene.js";
-import { rounds, sample } from "../../sample.js";
+import { gateSample, rounds, sample } from "../../sample.js";
 import { NO_S3, S3_KINDS, type S3Kind, S3Server } from "../../servers/s3-servers.js";
 import type { ServerProcess } from "../../servers/server-process.js";
 import { type Database, SKIP, startSqlServer } from "../../servers/sql-servers.js";
@@ -116,7 +116,10 @@ async function disturb(start: () => Child<Line>, { server, unmount }: Place, dat
   // A process that starts without the volume cannot tell its mount point from a new folder.
   const started = () => until("all processes have started", () => children.every((child) => child.lines.length > 0));
   const ofVolume = unmount ? [() => started().then(unmount)] : [];
-  const faults = [...ofVolume, ...[server, database].flatMap(faultsOf)].flatMap((fault) => [kill, freeze, kill, fault]);
+  const faults = [...ofVolume, ...[server, database].flatMap(faultsOf)].flatMap((fault, first) => [
+    ...gateSample([kill, freeze, kill], { stride: 3, first }),
+    fault,
+  ]);
   try {
     for (let round = 0; round < rounds(1, 5); round += 1) {
       for (const fault of faults) {
