@@ -5,4 +5,4 @@ import { everywhere } from "../runtime/addons/jobs/shops.js";
 import { t } from "../tap.js";
 import { storeContract } from "./store.js";
 
-everywhere(t, "the calls of a store", storeContract, DATABASES);
+everywhere(t, "the calls of a store", (t, programs, _, gateShare) => storeContract(t, programs, gateShare), DATABASES);

@@ -3,7 +3,8 @@
 import type { AyesError, Check, Result, StagedContent, Transaction } from "../../runtime/client.js";
 import { GENEROUS } from "../fixture.js";
 import { timeLimit } from "../limits.js";
-import type { Tried } from "../runtime/addons/jobs/shops.js";
+import type { Programs, Share, Tried } from "../runtime/addons/jobs/shops.js";
+import type { Test } from "../tap.js";
 import { cancelledCalls } from "./cancelled-calls.js";
 import { EXPIRY_RULES } from "./expiries.js";
 import { FILE_RULES } from "./files.js";
@@ -360,7 +361,7 @@ rule("a key with a time to live goes", async (t, [shop, other]) => {
   await watch.return();
 });
 
-export const storeContract: Tried = async (t, programs) => {
-  for (const [name, tried] of [...RULES, ...Object.entries({ ...EXPIRY_RULES, ...FILE_RULES })])
+export async function storeContract(t: Test, programs: Programs, share: Share = (rules) => [...rules]): Promise<void> {
+  for (const [name, tried] of share([...RULES, ...Object.entries({ ...EXPIRY_RULES, ...FILE_RULES })]))
     await t.test(name, (t) => tried(t, programs));
-};
+}

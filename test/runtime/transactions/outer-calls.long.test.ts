@@ -5,7 +5,7 @@ import { deferred } from "../../../runtime/async/deferred.js";
 import type { ReturningStore, StoreTransaction } from "../../../runtime/client.js";
 import { meanwhile, open } from "../../fixture.js";
 import { contains, t } from "../../tap.js";
-import { DATABASES } from "../addons/jobs/joined.js";
+import { GATE_DATABASES } from "../addons/jobs/joined.js";
 import { everywhere, type Shared } from "../addons/jobs/shops.js";
 
 const REFUSED = { code: "invalid", message: /`t`.*t\.afterCommit/ };
@@ -154,7 +154,7 @@ const outerCalls: Shared = async (t, [app, other]) => {
   });
 };
 
-everywhere(t, "calls next to t", outerCalls, DATABASES);
+everywhere(t, "calls next to t", outerCalls, GATE_DATABASES);
 
 t.test("the calls that only a cluster has", async (t) => {
   await using app = await open({ temporary: true, replicas: 1, aborts: "throw" });

@@ -13,7 +13,7 @@ import type { ReturningCluster, ReturningStore, Transaction } from "../../../run
 import { connect, open, serve } from "../../fixture.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
-import { DATABASES } from "../addons/jobs/joined.js";
+import { GATE_DATABASES } from "../addons/jobs/joined.js";
 import { everywhere } from "../addons/jobs/shops.js";
 
 type Call = (t: Transaction) => unknown;
@@ -118,11 +118,11 @@ async function compare(t: Test, store: ReturningStore, calls: Record<string, Cal
 everywhere(
   t,
   "keys and jobs",
-  async (t, [, app]) => {
-    await compare(t, app, OF_TRANSACTION);
-    await compare(t, app, OF_COLLECTION);
+  async (t, [, app], _, gateShare) => {
+    for (const calls of [OF_TRANSACTION, OF_COLLECTION])
+      await compare(t, app, Object.fromEntries(gateShare(Object.entries(calls))));
   },
-  DATABASES,
+  GATE_DATABASES,
 );
 
 t.test("an embedded cluster, files and folders", async (t) => {

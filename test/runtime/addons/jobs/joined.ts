@@ -7,7 +7,7 @@ import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import type { Stores } from "../../../../runtime/api/participants.js";
 import { mysql, pglite, postgres, sqlite } from "../../../../runtime/client.js";
-import { sample } from "../../../sample.js";
+import { gateSample, sample } from "../../../sample.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { NO_PGLITE, newPglite } from "../../../servers/pglite-folder.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
@@ -80,3 +80,6 @@ export const DATABASES = { PostgreSQL: PLAIN_POSTGRES, MariaDB: MARIADB, SQLite:
 
 /** For an expensive test: a server and an embedded database. Two consecutive seeds reach all databases. */
 export const SAMPLED_DATABASES = Object.fromEntries(sample(Object.entries(DATABASES)));
+
+/** In the gate, the two databases that `SAMPLED_DATABASES` leaves out. In any other run, all databases. */
+export const GATE_DATABASES = Object.fromEntries(gateSample(Object.entries(DATABASES), { first: 1 }));

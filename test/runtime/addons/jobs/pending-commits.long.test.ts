@@ -4,6 +4,7 @@ import { cpSync } from "node:fs";
 import { until } from "../../../../cli/terminal/polling.js";
 import { disk, type Job, type ReturningStore, type StoreTransaction, sqlite } from "../../../../runtime/client.js";
 import { join, open } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -106,7 +107,9 @@ t.test("doubt.forget releases the jobs that wait for a removed database", { skip
   }
 });
 
-for (const engine of ["cluster", "SQLite", ...sampledKinds("MariaDB")] as const) {
+const engines = ["cluster", "SQLite", ...sampledKinds("MariaDB")] as const;
+
+for (const engine of gateSample(engines, { first: 1, outerStride: 2 })) {
   const skip = engine !== "cluster" && (engine === "SQLite" ? NO_SQLITE : SKIP[engine]);
   t.test(`${engine}: a job sees the rows of the job for which it has waited`, { skip }, async (t) => {
     const [stock, file] = [new Stock(), `${temporaryFolder(t)}/shop.db`];

@@ -2,12 +2,12 @@
 
 import type { ReturningStore } from "../../../../runtime/client.js";
 import { connect, join, open, serve } from "../../../fixture.js";
-import { sample } from "../../../sample.js";
+import { gateRounds, gateSample, sample } from "../../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import type { Test } from "../../../tap.js";
 import { type Database, PLAIN_POSTGRES } from "./joined.js";
 
-type Programs = readonly [ReturningStore, ReturningStore];
+export type Programs = readonly [ReturningStore, ReturningStore];
 export type Shop = { programs: Programs; url: string; close(): Promise<void> };
 
 export async function inCluster(): Promise<Shop> {
@@ -45,8 +45,14 @@ export async function inDatabase({ start }: Database): Promise<Shop> {
 
 export type Tried = (t: Test, programs: Programs) => Promise<void>;
 
-/** `share` selects the cases for this engine. Under every seed, each case that it gets runs in a cluster or in etcd, and in one of the databases. */
-export type Shared = (t: Test, programs: Programs, share: <Case>(cases: readonly Case[]) => Case[]) => Promise<void>;
+export type Share = <Case>(cases: readonly Case[]) => Case[];
+
+/**
+ * `share` selects the cases for this engine. Under every seed, each case that it gets runs in a cluster or in etcd, and in one of the
+ * databases. In the gate, each case runs in only one engine.
+ * `gateShare` selects all cases, except in the gate, where each engine other than the cluster gets a third of them.
+ */
+export type Shared = (t: Test, programs: Programs, share: Share, gateShare: Share) => Promise<void>;
 
 /** Runs a test everywhere: in one database, unless others are given. */
 export function everywhere(
@@ -55,18 +61,22 @@ export function everywhere(
   test: Shared,
   databases: Readonly<Record<string, Database>> = { PostgreSQL: PLAIN_POSTGRES },
 ): void {
-  const within = (start: () => Promise<Shop>, first: number, stride: number) => async (t: Test) => {
+  const engines = 2 + Object.keys(databases).length;
+  const within = (start: () => Promise<Shop>, engine: number, first: number, stride: number) => async (t: Test) => {
     const { programs, close } = await start();
     t.teardown(close);
-    await test(t, programs, (cases) => sample(cases, { stride, first }));
+    const share: Share = (cases) =>
+      sample(cases, { stride: gateRounds(engines, stride), first: gateRounds(engine, first) });
+    const gateShare: Share = (cases) => gateSample(cases, { stride: start === inCluster ? 1 : 3, first: engine });
+    await test(t, programs, share, gateShare);
   };
-  t.test(`${name}, in a cluster`, within(inCluster, 0, 2));
-  t.test(`${name}, in etcd`, { skip: NO_ETCD }, within(inEtcd, 1, 2));
+  t.test(`${name}, in a cluster`, within(inCluster, 0, 0, 2));
+  t.test(`${name}, in etcd`, { skip: NO_ETCD }, within(inEtcd, 1, 1, 2));
   Object.entries(databases).forEach(([kind, database], place, { length }) => {
     t.test(
       `${name}, in ${kind}`,
       { skip: database.skip },
-      within(() => inDatabase(database), place, length),
+      within(() => inDatabase(database), 2 + place, place, length),
     );
   });
 }

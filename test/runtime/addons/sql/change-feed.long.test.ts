@@ -3,7 +3,7 @@
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { ReturningStore, Stores, WatchEvent } from "../../../../runtime/client.js";
-import { rounds, seeds } from "../../../sample.js";
+import { gateRounds, rounds, seeds } from "../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { type Counts, History } from "./change-feed-history.js";
@@ -46,7 +46,7 @@ function valuesOf(events: readonly WatchEvent[], from: Counts, to: Counts): [obj
 for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
-    for (const seed of seeds(rounds(kind === "PostgreSQL" ? 4 : 2, 30))) {
+    for (const seed of seeds(gateRounds(1, rounds(kind === "PostgreSQL" ? 4 : 2, 30)))) {
       await t.test(`seed ${seed}`, async (t) => {
         const random = new Random(seed, kind);
         const history = new History(kind, await server.database(), await server.database(), random);

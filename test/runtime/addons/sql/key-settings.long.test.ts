@@ -3,6 +3,7 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Transaction } from "../../../../runtime/client.js";
 import { join } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { ODD_VALUES } from "../../api/odd-values.js";
@@ -16,7 +17,7 @@ const WRITES: [string, (t: Pick<Transaction, "add" | "del" | "get" | "put">) => 
   ["get", async (t) => t.put("takings", (await t.get("note")).value ?? "no note"), ["paid", "paid"]],
 ];
 
-for (const kind of sampledKinds("MariaDB")) {
+for (const kind of gateSample(sampledKinds("MariaDB"), { first: 1, outerStride: 2 })) {
   const isPostgres = kind === "PostgreSQL";
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);

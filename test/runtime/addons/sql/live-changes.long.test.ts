@@ -3,11 +3,12 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/client.js";
 import { defaultDeadlines, GENEROUS } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
-for (const kind of sampledKinds("MySQL")) {
+for (const kind of gateSample(sampledKinds("MySQL"), { outerStride: 2 })) {
   const isPostgres = kind === "PostgreSQL";
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);

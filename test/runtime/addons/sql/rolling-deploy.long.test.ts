@@ -3,11 +3,12 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import type { ReturningStore, Stores } from "../../../../runtime/client.js";
 import { library as current, generous } from "../../../fixture.js";
+import { gateRounds, gateSample } from "../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
 
-const ORDERS = 60;
+const ORDERS = gateRounds(30, 60);
 
 for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
@@ -22,7 +23,7 @@ for (const kind of sampledKinds("MariaDB")) {
       "0.11.0 has created the tables": [old, current],
       "0.11.0 joins this version's tables": [current, old],
     };
-    for (const [name, releases] of Object.entries(pairs)) {
+    for (const [name, releases] of gateSample(Object.entries(pairs), { first: kind === "PostgreSQL" ? 0 : 1 })) {
       await t.test(name, async (t) => {
         const database = await server.database();
         const shops: ReturningStore<Stores>[] = [];

@@ -6,6 +6,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { FunctionOptions } from "../../../../runtime/client.js";
 import { meanwhile } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { type Database, type Kind, SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 import { type App, appOn, numbers } from "../jobs/tables/scene.js";
@@ -145,7 +146,7 @@ const CASES: Record<string, (t: Test, database: Database, kind: Kind) => Promise
 for (const kind of sampledKinds("MariaDB")) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
-    for (const [name, run] of Object.entries(CASES))
+    for (const [name, run] of gateSample(Object.entries(CASES), { first: kind === "PostgreSQL" ? 0 : 1 }))
       await t.test(name, async (t) => run(t, await server.database(), kind));
   });
 }

@@ -6,6 +6,7 @@ import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { pglite, type ReturningStore } from "../../../../runtime/client.js";
 import { join } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { NO_ETCD } from "../../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../../servers/pglite-folder.js";
 import { type Database, type Handle, SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
@@ -40,7 +41,8 @@ for (const kind of sampledKinds("MySQL")) {
     const isPostgres = kind === "PostgreSQL";
     const pool = isPostgres ? new Pool({ connectionString: database.url }) : createPool(database.url);
     const connect: Connect = () => (pool instanceof Pool ? pool.connect() : pool.getConnection());
-    for (const level of ["read committed", "repeatable read", "serializable"]) {
+    const levels = ["read committed", "repeatable read", "serializable"];
+    for (const level of gateSample(levels, { first: isPostgres ? 1 : 0 })) {
       const begin = isPostgres
         ? [`begin isolation level ${level}`]
         : [`set transaction isolation level ${level}`, "begin"];

@@ -12,7 +12,7 @@ import { createDatabase, type OwnedDatabase } from "../../../combinations/provis
 import { Servers } from "../../../combinations/servers.js";
 import { join } from "../../../fixture.js";
 import { skipUnlessChosen, skipWithout } from "../../../requirements.js";
-import { sample, seed, takesAll } from "../../../sample.js";
+import { gateSample, sample, seed, takesAll } from "../../../sample.js";
 import { SKIP } from "../../../servers/sql-servers.js";
 import { type Test, t } from "../../../tap.js";
 import { checkLateCalls } from "./late-calls.js";
@@ -38,9 +38,8 @@ for (const [database, skip] of Object.entries(SKIPPED) as [Database, string | fa
     if (database === "PostgreSQL") await owned.query("create role tenant; grant insert, select on orders to tenant");
     const libraries = Object.entries(LIBRARIES).filter(([name]) => databasesOf(name).includes(database));
     libraries.push(...ormsOn(database));
-    for (const [name, open] of database === "PGlite"
-      ? [[database, owned.driver] as const]
-      : sample(libraries, { outerStride: 2 })) {
+    const sampled = database === "PGlite" ? [[database, owned.driver] as const] : sample(libraries, { outerStride: 2 });
+    for (const [name, open] of gateSample(sampled, { stride: Math.min(2, sampled.length), outerStride: 4 })) {
       const client = (await open({ address: owned.address, decides: true, connections: 1 })) as Client;
       const first: Step[] = database === "PostgreSQL" ? [(tx) => client.run(tx, "set local role tenant")] : [];
       await t.test(name, (t) => check(t, client, owned, first));

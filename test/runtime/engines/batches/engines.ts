@@ -2,6 +2,7 @@
 
 import type { EtcdUrl, Result, ReturningCluster, ReturningStore } from "../../../../runtime/client.js";
 import { connect, join, open, serve } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { type Test, t } from "../../../tap.js";
 import { DATABASES } from "../../addons/jobs/joined.js";
@@ -28,7 +29,8 @@ export function onClusters(name: string, test: (t: Test, app: ReturningCluster, 
   }
 }
 
-export function onEveryEngine(name: string, test: (t: Test, app: ReturningStore) => Promise<unknown>) {
+/** The gate takes half of the databases, and `first` selects that half. */
+export function onEveryEngine(name: string, test: (t: Test, app: ReturningStore) => Promise<unknown>, first = 1) {
   onClusters(name, test);
   t.test(`${name}: etcd`, { skip: NO_ETCD }, async (t) => {
     const server = await EtcdServer.start();
@@ -36,7 +38,7 @@ export function onEveryEngine(name: string, test: (t: Test, app: ReturningStore)
     await using app = await connect(server.url() as EtcdUrl);
     await test(t, app);
   });
-  for (const [database, { start, skip }] of Object.entries(DATABASES)) {
+  for (const [database, { start, skip }] of gateSample(Object.entries(DATABASES), { first })) {
     t.test(`${name}: ${database}`, { skip }, async (t) => {
       const { stores, end } = await start();
       t.teardown(end);

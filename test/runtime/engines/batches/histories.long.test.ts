@@ -64,7 +64,7 @@ async function judge(t: Test, apps: ReturningStore[], faults: Promise<unknown> =
   t.ok(batched >= BATCHED_WRITES, `${batched} of ${requests} writes have shared a commit`);
 }
 
-onEveryEngine("a history with batches", (t, app) => judge(t, [app]));
+onEveryEngine("a history with batches", (t, app) => judge(t, [app]), 0);
 
 t.test("a history with batches of two applications, while nodes are killed", async (t) => {
   await using cluster = await open({ temporary: true, hosts: "processes", replicas: 2 });

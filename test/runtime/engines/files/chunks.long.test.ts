@@ -3,14 +3,16 @@
 import { randomBytes } from "node:crypto";
 import { until } from "../../../../cli/terminal/polling.js";
 import { holds, MIB } from "../../../contract/files.js";
-import { sample } from "../../../sample.js";
+import { gateSample, sample } from "../../../sample.js";
 import { sampledKinds } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
 import { collect } from "./collecting.js";
 import { PLACES, startPlace } from "./places.js";
 
-for (const kind of [...sampledKinds("MariaDB"), ...sample(["etcd", "SQLite"] as const)]) {
+const kinds = [...sampledKinds("MariaDB"), ...sample(["etcd", "SQLite"] as const)];
+
+for (const kind of gateSample(kinds, { first: 1, outerStride: 2 })) {
   t.test(kind, { skip: PLACES[kind] }, async (t) => {
     const place = await startPlace(t, kind);
     await using app = await place.open();

@@ -6,7 +6,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { until } from "../../../../cli/terminal/polling.js";
-import { sample } from "../../../sample.js";
+import { gateSample, sample } from "../../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import type { MariadbServer } from "../../../servers/mariadb-server.js";
 import type { PostgresServer } from "../../../servers/postgres-server.js";
@@ -19,7 +19,7 @@ import { type DecisionLog, openShop, type Place, participantsAt } from "./copied
 import type { Sale } from "./dying-shop.js";
 
 const PROGRAM = fileURLToPath(new URL("dying-shop.js", import.meta.url));
-/** The decision falls between these two steps, which every seed runs. */
+/** The decision falls between these two steps, which every seed runs. In the gate, each kind of copy gets one of them. */
 const CRITICAL = ["after prepare 3", "before end 1"];
 const OTHERS = ["before prepare 1", "after prepare 1", "after prepare 2", "after end 1", "after end 2", "after end 3"];
 
@@ -96,7 +96,10 @@ for (const kind of sample(["MariaDB", "MySQL"] as const))
       };
       return { original: placeOf(databases), copy: placeOf(copies), databases };
     }
-    const stepsOf = (first: number) => [...CRITICAL, ...sample(OTHERS, { stride: 6, outerStride: 2, first })];
+    const stepsOf = (first: number) => [
+      ...gateSample(CRITICAL, { first: first / 2 }),
+      ...sample(OTHERS, { stride: 6, outerStride: 2, first }),
+    ];
 
     await t.test("a copied deciding database", async (t) => {
       const site = await siteOf(t, "database");

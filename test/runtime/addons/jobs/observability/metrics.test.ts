@@ -8,6 +8,7 @@ import { deferred } from "../../../../../runtime/async/deferred.js";
 import { type Job, postgres, type Store } from "../../../../../runtime/client.js";
 import { flatStore } from "../../../../contract/jobs/flat-store.js";
 import { join, open } from "../../../../fixture.js";
+import { gateSample } from "../../../../sample.js";
 import { NO_POSTGRES, PostgresServer } from "../../../../servers/postgres-server.js";
 import { t } from "../../../../tap.js";
 import { readExposition, sumOf } from "../../../cluster/exposed.js";
@@ -118,7 +119,7 @@ everywhere(
   t,
   "the throughput is that of five minutes, also for more jobs than the sample holds",
   burst,
-  SAMPLED_DATABASES,
+  Object.fromEntries(gateSample(Object.entries(SAMPLED_DATABASES), { first: 1, outerStride: 2 })),
 );
 
 t.test("with join", { skip: NO_POSTGRES }, async (t) => {

@@ -8,7 +8,7 @@ import { join, open } from "../../../../fixture.js";
 import { sample } from "../../../../sample.js";
 import { SKIP, startSqlServer } from "../../../../servers/sql-servers.js";
 import { type Test, t } from "../../../../tap.js";
-import { DATABASES } from "../joined.js";
+import { GATE_DATABASES } from "../joined.js";
 import { everywhere, type Shared } from "../shops.js";
 import { BOOKKEEPING_CASES } from "./bookkeeping-cases.js";
 import { REPAIR_CASES } from "./repair-cases.js";
@@ -24,7 +24,7 @@ const allCases: Shared = async (t, programs, share) => {
     await t.test(title, (t) => run(t, new Scene(programs)));
 };
 
-everywhere(t, "trees", allCases, DATABASES);
+everywhere(t, "trees", allCases, GATE_DATABASES);
 
 /** Resolves with the transactions that have last written the keys of these kinds. */
 async function cancelFanOut(t: Test, app: ReturningStore, kinds: readonly string[]): Promise<Set<string>> {

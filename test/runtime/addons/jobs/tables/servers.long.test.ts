@@ -21,6 +21,7 @@ import {
 import { type Test, t } from "../../../../tap.js";
 // Workers warn while their tables are missing.
 import "../warnings.js";
+import { gateSample } from "../../../../sample.js";
 import { appOn, begin, claim, complete, drained, numbers, storeOf } from "./scene.js";
 
 const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<void>> = {
@@ -396,6 +397,7 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
 for (const kind of sampledKinds("MySQL").filter((kind) => new RegExp(process.env.AYES_JOB_STORES ?? "").test(kind))) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
-    for (const [name, run] of Object.entries(CASES)) await t.test(name, (t) => run(t, server, kind));
+    const cases = gateSample(Object.entries(CASES), { first: kind === "PostgreSQL" ? 0 : 1 });
+    for (const [name, run] of cases) await t.test(name, (t) => run(t, server, kind));
   });
 }

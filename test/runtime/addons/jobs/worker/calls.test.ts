@@ -8,7 +8,7 @@ import { deferred } from "../../../../../runtime/async/deferred.js";
 import type { FailureNotice, ReturningStore, TrySendOptions } from "../../../../../runtime/client.js";
 import type { ReturningQueue } from "../../../../fixture.js";
 import { contains, type Test, t } from "../../../../tap.js";
-import { DATABASES } from "../joined.js";
+import { GATE_DATABASES } from "../joined.js";
 import { everywhere, type Shared } from "../shops.js";
 import { takeWarning } from "../warnings.js";
 
@@ -250,4 +250,4 @@ const allCases: Shared = async (t, [app, other], share) => {
   }
 };
 
-everywhere(t, "calls", allCases, DATABASES);
+everywhere(t, "calls", allCases, GATE_DATABASES);

@@ -6,6 +6,7 @@ import { EXPLICIT_NOTE } from "../../../../../../runtime/addons/databases/postgr
 import type { LogEntry } from "../../../../../../runtime/api/log.js";
 import { type AyesError, mysql, pglite, postgres, sqlite } from "../../../../../../runtime/client.js";
 import { connect, join, open } from "../../../../../fixture.js";
+import { gateSample } from "../../../../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../../../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../../../../servers/pglite-folder.js";
 import { NO_POSTGRES } from "../../../../../servers/postgres-server.js";
@@ -27,7 +28,7 @@ t.test("other databases and unusable names are refused", async (t) => {
 t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   const create = await startDatabases(t);
 
-  for (const schema of ["ayes", "My-Jobs", "user", "7"]) {
+  for (const schema of gateSample(["ayes", "My-Jobs", "user", "7"])) {
     await t.test(`join creates everything in the schema ${schema}, whatever the search_path`, async (t) => {
       const db = await create(t);
       const app = await db.join(schema, { options: "-c search_path=nowhere" });
@@ -155,7 +156,8 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   await t.test("commands take --schema, and say where the tables are", async (t) => {
     const db = await create(t);
     await (await db.join("jobs")).put("a", 1);
-    for (const command of ["get a", "exec keys", "repl", "export", "import", "jobs", "jobs send mails 1", "doubt"]) {
+    const commands = ["get a", "exec keys", "repl", "export", "import", "jobs", "jobs send mails 1", "doubt"];
+    for (const command of gateSample(commands, { stride: 3 })) {
       const said = { code: 2, err: /has them in the schema "jobs".*--schema jobs/ };
       t.match(await db.ayes(command, { AYES_URL: `${db.url}&schema=jobs` }), said, command);
       const ended = command === "import" ? { code: 2, err: /^error: the input is empty.*\n$/ } : { code: 0, err: /^$/ };
@@ -164,13 +166,13 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     t.match(await db.ayes("get a", { AYES_SCHEMA: "jobs" }), { code: 0, out: "1\n" });
     t.match(await db.ayes("jobs --schema typo"), { code: 2, err: /has them in the schema "jobs"/ });
     t.same(await db.schemas(), ["jobs"]);
-    for (const command of [
+    for (const command of gateSample([
       "get a -u sqlite://shop.db",
       "repl http://127.0.0.1:1",
       "export .",
       "verify .",
       "compact .",
-    ]) {
+    ])) {
       t.match(await db.ayes(`${command} --schema jobs`), { code: 2, err: /only with a PostgreSQL URL/ }, command);
     }
   });
@@ -182,7 +184,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const refusal = { code: "invalid", message: /schema "shop". Nothing was written.*separate installation/ };
     await t.rejects(db.join(), refusal);
     await t.rejects(db.join(undefined, { user: "ayes" }), refusal, "also for a role whose default is public");
-    for (const command of ["put a 2", "jobs send mails 1", "migrate", "migrate --print"]) {
+    for (const command of gateSample(["put a 2", "jobs send mails 1", "migrate", "migrate --print"])) {
       t.match(await db.ayes(command), { code: 2, err: /"shop". Nothing was written.*--schema shop/s }, command);
     }
     t.same(await db.schemas(), ["shop"]);
