@@ -1,7 +1,7 @@
 /** The pages for keys, files and bulk actions do what they say, in every engine. */
 
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { type ReturningStore, sqlite } from "../../runtime/client.js";
 import { Shell } from "../cli/shell.js";
 import { connect, join, open } from "../fixture.js";
@@ -175,7 +175,9 @@ if (browser) {
         uploadThroughput,
       });
     await limit(200_000);
-    await choose(visit, "large", Buffer.alloc(40_000_000));
+    // Playwright would decode a buffer inside the page, which can take a minute at this size.
+    writeFileSync(`${folder}/large`, Buffer.alloc(40_000_000));
+    await page.locator("input[type=file]").setInputFiles(`${folder}/large`);
     await visit.see(".upload", /large: [\d.]+ [KM]B of 40.0 MB/);
     await visit.press("Stop");
     await visit.see(".upload [role=alert]", "stopped, so nothing was written");
