@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { Browser } from "playwright-core";
 import { until } from "../../cli/terminal/polling.js";
 import type { TraceSummary } from "../../runtime/api/cluster/tracing.js";
-import { rounds, sample } from "../sample.js";
+import { gateSample, rounds, sample } from "../sample.js";
 import type { Test } from "../tap.js";
 import { type Look, Visit } from "./browser.js";
 import type { Stage } from "./stage.js";
@@ -21,7 +21,7 @@ const ALL: readonly Look[] = [
   { width: 390, scheme: "dark" },
   { width: 390, scheme: "light" },
 ];
-export const LOOKS = sample(ALL);
+export const LOOKS = gateSample(sample(ALL), { outerStride: 2 });
 /** For each view what is there when all of it is. */
 const VIEWS: readonly [name: string, ready: string][] = [
   ["cluster", "[data-tone=blocked]"],

@@ -7,6 +7,7 @@ import type { Queue, ReturningStore } from "../../runtime/client.js";
 import { defaultDeadlines } from "../fixture.js";
 import { skipUnlessChosen } from "../requirements.js";
 import { checkLateCalls } from "../runtime/addons/uploads/late-calls.js";
+import { gateSample } from "../sample.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -121,7 +122,7 @@ async function check(t: Test, library: Library, query: Query, disconnect?: () =>
 
 t.test("PostgreSQL", { skip: NO_LIBRARIES || SKIP.PostgreSQL }, async (t) => {
   const server = await startSqlServer(t, "PostgreSQL");
-  for (const [name, open] of Object.entries(ON_POSTGRES)) {
+  for (const [name, open] of gateSample(Object.entries(ON_POSTGRES))) {
     const { url, query } = await server.database();
     const address = { ...loginOf(url), host: server.process.folder };
     const others = "from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()";
@@ -133,7 +134,7 @@ t.test("PostgreSQL", { skip: NO_LIBRARIES || SKIP.PostgreSQL }, async (t) => {
 
 t.test("MariaDB", { skip: NO_LIBRARIES || SKIP.MariaDB }, async (t) => {
   const server = await startSqlServer(t, "MariaDB");
-  for (const [name, open] of Object.entries(ON_MARIADB)) {
+  for (const [name, open] of gateSample(Object.entries(ON_MARIADB))) {
     const { url, query } = await server.database();
     const address = { ...loginOf(url), socketPath: `${server.process.folder}/socket` };
     const disconnect = async (): Promise<void> => {

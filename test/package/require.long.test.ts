@@ -8,6 +8,7 @@ import { build } from "esbuild";
 import { startAyes } from "../cli/ayes.js";
 import { ROOT } from "../documents/pages.js";
 import { NO_LIBRARIES } from "../oldest/libraries.js";
+import { gateSample } from "../sample.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
@@ -91,7 +92,7 @@ function project(t: Test, files: Record<string, string>): string {
   return folder;
 }
 
-for (const [version, modules] of Object.entries(JESTS)) {
+for (const [version, modules] of gateSample(Object.entries(JESTS), { first: 1 })) {
   t.test(`Jest ${version}`, { skip: NO_LIBRARIES || SKIP.PostgreSQL }, async (t) => {
     const compilerOptions = {
       ...{ module: "commonjs", target: "es2022", skipLibCheck: true, esModuleInterop: true },

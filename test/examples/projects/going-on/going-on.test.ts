@@ -9,7 +9,7 @@ import { join, postgres } from "ayes";
 import { createPool, type Pool as MariadbPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { sample } from "../../../sample.js";
+import { gateSample, sample } from "../../../sample.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { endsAtGreeting } from "../../../servers/postgres-error-proxy.js";
@@ -76,7 +76,7 @@ const ROLES = Object.keys(LIBRARIES).flatMap((name, place) => {
   return place % 2 === 0 ? roles : roles.reverse();
 });
 
-describe.skipIf(NO_POSTGRES || NO_MARIADB).each(sample(ROLES))("%s", (name) => {
+describe.skipIf(NO_POSTGRES || NO_MARIADB).each(gateSample(sample(ROLES), { outerStride: 2 }))("%s", (name) => {
   const decides = name.endsWith(" decides");
   const library = LIBRARIES[name.replace(/ \w+$/, "")] as Library<never>;
   let opened: Awaited<ReturnType<typeof library.open>>;

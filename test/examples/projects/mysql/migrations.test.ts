@@ -6,6 +6,7 @@ import { mysql, sqlite } from "ayes";
 import Sqlite from "better-sqlite3";
 import { createPool } from "mysql2/promise";
 import { describe, expect, test } from "vitest";
+import { gateSample } from "../../../sample.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "../../../servers/mysql-server.js";
 import { run, TIMEOUT_MS, temporaryFolder } from "../harness.js";
@@ -84,10 +85,10 @@ describe("migrations", { timeout: 2 * TIMEOUT_MS }, () => {
     );
   });
 
-  for (const [name, Server, skip] of [
+  for (const [name, Server, skip] of gateSample([
     ["MariaDB", MariadbServer, NO_MARIADB],
     ["MySQL", MysqlServer, NO_MYSQL],
-  ] as const) {
+  ] as const)) {
     test.skipIf(skip)(`Drizzle on ${name}`, async () => {
       const shop = await startShop(Server);
       await pushWithDrizzle(shop, "mysql", shop.url("socketPath"));

@@ -8,7 +8,7 @@ import { sql as kyselySql } from "kysely";
 import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { sample } from "../../../sample.js";
+import { gateSample, sample } from "../../../sample.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "../../../servers/mysql-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
@@ -230,7 +230,7 @@ describe.skipIf(NO_POSTGRES)("PostgreSQL", { timeout: TIMEOUT_MS }, () => {
     return { ...server.options, database };
   };
 
-  describe.for(sample(Object.entries(ON_POSTGRES)))("%s", ([name, open]) => {
+  describe.for(gateSample(sample(Object.entries(ON_POSTGRES)), { outerStride: 2 }))("%s", ([name, open]) => {
     test("sends, with a pool of one", async () => checkPoolOfOne(open, await fresh()));
     test("a fresh database, the wrong database, and t.join", async () =>
       checkServer(await open(await fresh(), 2), await open(await fresh(), 2)));

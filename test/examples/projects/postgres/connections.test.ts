@@ -13,6 +13,7 @@ import { Client, Pool } from "pg";
 import connectTo from "postgres";
 import { DataSource } from "typeorm";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { gateSample } from "../../../sample.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { PATIENCE_MS } from "./server.js";
@@ -101,31 +102,34 @@ describe.skipIf(NO_POSTGRES)("connections", { timeout: PATIENCE_MS }, () => {
     expect((await read).value).toEqual({ item: "tea" });
   });
 
-  test.for(Object.entries(LIBRARIES))("%s leaves a standby that it has connected to", async ([name, open]) => {
-    const admin = poolOf(server.options);
-    await using other = await join({ db: postgres(admin) });
-    await other.put(name, "old");
-    const standby = await PostgresServer.startStandbyOf(server);
-    onTestFinished(() => standby.stop());
-    await poolOf({ ...server.options, host: standby.folder }).query("select pg_wal_replay_pause()");
-    const address = await FaultProxy.to(server.socketPath);
-    onTestFinished(() => address.close());
-    const db = (await open({ ...server.options, ...address.options })) as Pool;
-    await using shop = await join({ db: postgres(db) });
-    await other.put(name, "new");
+  test.for(gateSample(Object.entries(LIBRARIES), { stride: 3 }))(
+    "%s leaves a standby that it has connected to",
+    async ([name, open]) => {
+      const admin = poolOf(server.options);
+      await using other = await join({ db: postgres(admin) });
+      await other.put(name, "old");
+      const standby = await PostgresServer.startStandbyOf(server);
+      onTestFinished(() => standby.stop());
+      await poolOf({ ...server.options, host: standby.folder }).query("select pg_wal_replay_pause()");
+      const address = await FaultProxy.to(server.socketPath);
+      onTestFinished(() => address.close());
+      const db = (await open({ ...server.options, ...address.options })) as Pool;
+      await using shop = await join({ db: postgres(db) });
+      await other.put(name, "new");
 
-    address.target = standby.socketPath;
-    address.cut();
-    const reason = () =>
-      shop.get(name, { deadlineMs: 1000 }).then(
-        ({ value }) => value,
-        ({ message }) => message,
-      );
-    await expect.poll(reason, { timeout: 30_000 }).toMatch(/standby/);
-    address.target = server.socketPath;
-    const patient = { deadlineMs: 30_000 };
-    expect((await shop.get(name, patient)).value).toBe("new");
-    await shop.put(name, "newer", patient);
-    await shop.transaction(async (t) => t.join("db").then(() => t.put(name, "newest")), patient);
-  });
+      address.target = standby.socketPath;
+      address.cut();
+      const reason = () =>
+        shop.get(name, { deadlineMs: 1000 }).then(
+          ({ value }) => value,
+          ({ message }) => message,
+        );
+      await expect.poll(reason, { timeout: 30_000 }).toMatch(/standby/);
+      address.target = server.socketPath;
+      const patient = { deadlineMs: 30_000 };
+      expect((await shop.get(name, patient)).value).toBe("new");
+      await shop.put(name, "newer", patient);
+      await shop.transaction(async (t) => t.join("db").then(() => t.put(name, "newest")), patient);
+    },
+  );
 });

@@ -3,6 +3,7 @@
 import { symlinkSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
+import { gateSample } from "../../../sample.js";
 import { POLLING, start, TIMEOUT_MS, temporaryFolder } from "../harness.js";
 
 const WATCHERS = {
@@ -21,7 +22,7 @@ for (let count = 0; count < 4; count += 1) await app.put(edition, await sleep(50
 console.log(edition, "is up with " + (await app.get("first", { deadlineMs: 60_000 })).value);
 setInterval(() => undefined, 1000);`;
 
-test.each(Object.entries(WATCHERS))("%s", { timeout: 2 * TIMEOUT_MS }, async (_, words) => {
+test.each(gateSample(Object.entries(WATCHERS), { stride: 3 }))("%s", { timeout: 2 * TIMEOUT_MS }, async (_, words) => {
   const cwd = temporaryFolder();
   symlinkSync(resolve("node_modules"), `${cwd}/node_modules`);
   writeFileSync(`${cwd}/app.mjs`, APPLICATION);
