@@ -57,6 +57,16 @@ t.test("the seed is printed, and consecutive seeds reach every case and every pa
   t.match(runSuite(ROOT, ["--list"], { AYES_TEST_SEED: "x" }), { status: 1, stderr: /must be an integer/ });
 });
 
+t.test("only the gate takes the smaller samples", async (t) => {
+  const code = `import { gateRounds, gateSample } from "${new URL("../sample.js", import.meta.url)}";
+    t.fail("took " + gateSample(["a", "b"]) + gateRounds(1, 2));`;
+  const took = (AYES_TEST_GATE?: string, AYES_TEST_ALL?: string) =>
+    /took (.*)/.exec(
+      runFiles(t, { "a.mjs": code }, { AYES_TEST_SEED: "0", AYES_TEST_GATE, AYES_TEST_ALL }).stdout,
+    )?.[1];
+  t.same([took("1"), took(), took("1", "1")], ["a1", "a,b2", "a,b2"]);
+});
+
 t.test("without a seed, a run has the seed of the gate", async (t) => {
   const code = 't.equal(process.env.AYES_TEST_SEED, "3");';
   t.equal(runFiles(t, { "a.mjs": code }, { AYES_TEST_SEED: undefined }).lastLines[2], "1 passed, 0 failed");
