@@ -5,7 +5,7 @@ import { PlaygroundShow } from "../../cli/diagram/shows/playground-show.js";
 import { type Action, Playground, type PlaygroundProtocol } from "../../cli/lab/playground.js";
 import { PlaygroundDesk } from "../../cli/lab/playground-desk.js";
 import { timeLimit } from "../limits.js";
-import { sample } from "../sample.js";
+import { gateSample, sample } from "../sample.js";
 import { type Test, t } from "../tap.js";
 import { errorsIn } from "./diagram/frames.js";
 import { errorsInShow } from "./diagram/shows.js";
@@ -200,7 +200,10 @@ const CASES: readonly [name: string, PlaygroundProtocol, Script, outcome: string
   ],
 ];
 
-for (const [name, protocol, script, outcome, told] of sample(CASES, { stride: 3 })) {
+for (const [name, protocol, script, outcome, told] of gateSample(sample(CASES, { stride: 3 }), {
+  stride: 3,
+  outerStride: 3,
+})) {
   t.test(`${protocol}: ${name}`, async (t) => t.match(await play(t, protocol, script, outcome), told));
 }
 
@@ -228,7 +231,7 @@ const COUNTED: readonly [Script, outcome: string, told: RegExp][] = [
   [["vote-no n2", "kill c1", "run", "restart c1", "run"], "aborted", /The client receives “aborted” from c1/],
 ];
 
-for (const [script, outcome, told] of sample(COUNTED)) {
+for (const [script, outcome, told] of gateSample(sample(COUNTED), { stride: 3, outerStride: 2 })) {
   t.test(`the client counts the votes: ${script}`, async (t) =>
     t.match(await play(t, "counted", script, outcome), told),
   );

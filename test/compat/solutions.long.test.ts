@@ -9,7 +9,7 @@ import { readScripts } from "../../cli/commands/grade/playlist/script.js";
 import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 import { runAyes } from "../cli/ayes.js";
 import { skipWithout } from "../requirements.js";
-import { sample } from "../sample.js";
+import { gateSample, sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { PROCESS_FOLDER, SCRIPT_FOLDERS, submissionOf } from "./cases.js";
@@ -33,7 +33,7 @@ async function play(isChosen: (name: string) => boolean, pauseMs: number, lanes:
 t.test("the included playlist solution passes the scripts of the grader", { timeout: 840_000 }, async (t) => {
   const names = SCRIPT_FOLDERS.flatMap(({ folder }) => readScripts(folder).map(({ name }) => name));
   t.equal(names.length, 61, "55 scripts have lines, and 6 have lengths");
-  const chosen = sample(names, { stride: 4 });
+  const chosen = gateSample(sample(names, { stride: 4 }), { stride: 3, outerStride: 4 });
   const hurried = await play((name) => chosen.includes(name), HURRIED_MS, LANES);
   t.ok(hurried.length >= chosen.length);
   const failed = hurried.filter(({ passed }) => !passed);

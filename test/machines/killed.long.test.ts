@@ -7,6 +7,7 @@ import type { Status } from "../../runtime/api/cluster/status.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
 import { defaultDeadlines } from "../fixture.js";
+import { gateSample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 import { credentialsIn } from "./service.js";
@@ -135,7 +136,7 @@ t.test("a machine that says nothing is let go, and found again when it speaks", 
 });
 
 t.test("all killed, they find each other in any order", async (t) => {
-  for (const order of ["ABC", "CBA"]) {
+  for (const order of gateSample(["ABC", "CBA"])) {
     await Promise.all(["A", "B", "C"].map(kill));
     for (const id of order)
       await (id === "A" ? startCoordinator("--delay-ms", "3000", "--accept-unsafe-3pc") : startParticipant(id as "B"));

@@ -1,5 +1,6 @@
 /** Clients on three machines whose links are cut and slow, and whose programs are killed: all that they saw fits together. */
 
+import { gateSample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { NO_MACHINES } from "./laboratory.js";
@@ -14,7 +15,7 @@ t.test("under load, with cuts and deaths", { skip: NO_MACHINES }, async (t) => {
     ["A", "B"],
     ["C", "A"],
   ] as const;
-  for (const [source, target] of oneWay) {
+  for (const [source, target] of gateSample(oneWay)) {
     laboratory.cut(source, target);
     await service.fails(`while ${target} does not hear ${source}`);
     laboratory.heal();
@@ -26,7 +27,7 @@ t.test("under load, with cuts and deaths", { skip: NO_MACHINES }, async (t) => {
   laboratory.slow("A", "C", 256);
   await service.works("over a slow link");
   laboratory.heal();
-  for (const name of ["B", "A"]) {
+  for (const name of gateSample(["B", "A"])) {
     await service.kill(name);
     await service.fails(`without ${name}`);
     await service.start(name);

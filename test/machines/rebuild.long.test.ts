@@ -15,7 +15,7 @@ import { runAyes, startAyes } from "../cli/ayes.js";
 import { Shell } from "../cli/shell.js";
 import { silentUrl } from "../contract/ports.js";
 import { open, settled } from "../fixture.js";
-import { sample } from "../sample.js";
+import { gateSample, sample } from "../sample.js";
 import { EtcdProxy } from "../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { FaultProxy } from "../servers/fault-proxy.js";
@@ -108,7 +108,7 @@ t.test("versions, positions, ids, files and validators outlast each kind of loss
   await cluster.files.write("f", Buffer.alloc(100_000, 1));
   await b.restart();
   await until("B is back", async () => (await cluster.put("probe", 1)).outcome === "committed");
-  for (const [round, [name, strike]] of sample(Object.entries(FAULTS)).entries()) {
+  for (const [round, [name, strike]] of gateSample(sample(Object.entries(FAULTS)), { outerStride: 2 }).entries()) {
     const id = `payment-${round}`;
     t.match(await pay(cluster, id), { outcome: "committed" });
     const { value, version } = await cluster.get("paid");
@@ -291,7 +291,7 @@ t.test("a rebuild that is killed can be repeated", async (t) => {
   const words = `coordinator --rebuild --participants B=${b.at},C=${c.at} --data a --port 0`.split(" ");
   let cluster = await open(options);
   t.teardown(() => cluster.close());
-  for (const [round, file] of sample(KILL_AFTER).entries()) {
+  for (const [round, file] of gateSample(sample(KILL_AFTER), { outerStride: 2 }).entries()) {
     await pay(cluster, `payment-${round}`);
     await cluster.close();
     rmSync(options.data, { recursive: true });

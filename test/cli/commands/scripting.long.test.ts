@@ -10,7 +10,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { newAuthority, serverCertificate } from "../../contract/certificates.js";
 import { connect, open } from "../../fixture.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { MAIN, startAyes } from "../ayes.js";
@@ -135,7 +135,7 @@ const READERS: [string, string, RegExp][] = [
 ];
 
 t.test("every command that reads a file reads a pipe and -", async (t) => {
-  for (const [source, command, expected] of sample(READERS)) {
+  for (const [source, command, expected] of gateSample(sample(READERS), { stride: 3, outerStride: 2 })) {
     const lines = [
       `${source} | ayes ${command.replace("FILE", "-")}`,
       `ayes ${command.replace("FILE", `<(${source})`)}`,

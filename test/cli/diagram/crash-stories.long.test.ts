@@ -7,7 +7,7 @@ import { PATIENCE_MS, poll } from "../../../cli/terminal/polling.js";
 import { CRASH_POINTS, type CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
 import { answeredStatus, isHeld, leftInDoubt, settled } from "../../fixture.js";
 import { pauseFor, withGrowingDeadline } from "../../limits.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { t } from "../../tap.js";
 import { headingOf, openCluster, SCENARIOS, STORIES, storyOf } from "./crash-stories.js";
 import { views } from "./first-page.js";
@@ -148,7 +148,7 @@ await t.test("a restarted node that waits behind a cut link copies nothing", asy
   await settled(cluster);
 });
 
-for (const scenario of sample(SCENARIOS, { stride: 3 })) {
+for (const scenario of gateSample(sample(SCENARIOS, { stride: 3 }), { outerStride: 3 })) {
   await t.test(headingOf(scenario).slice("## ".length), async (t) => {
     const expected = golden[SCENARIOS.indexOf(scenario)];
     let story = await storyOf(cluster, scenario);

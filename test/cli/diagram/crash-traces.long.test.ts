@@ -10,6 +10,7 @@ import { PATIENCE_MS, poll } from "../../../cli/terminal/polling.js";
 import type { CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
 import { givenUpWhen, isHeld, open, settled } from "../../fixture.js";
 import { pauseFor, withGrowingDeadline } from "../../limits.js";
+import { gateSample } from "../../sample.js";
 import { t } from "../../tap.js";
 import { headingOf, openCluster, SCENARIOS, type Scenario } from "./crash-stories.js";
 
@@ -93,7 +94,7 @@ async function drawn(id: string): Promise<Diagram> {
   return diagramOf(await cluster.tracing.trace(id));
 }
 
-for (const scenario of SCENARIOS) {
+for (const scenario of gateSample(SCENARIOS, { stride: 3, first: 1 })) {
   await t.test(headingOf(scenario).slice("## ".length), async (t) => {
     const { protocol, node } = scenario;
     const id = await crashedWrite(scenario);

@@ -4,6 +4,7 @@ import { obstaclesIn, writesText } from "../../../cli/statements/families/write-
 import { poll, until } from "../../../cli/terminal/polling.js";
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import { answeredStatus, isHeld, open, settled } from "../../fixture.js";
+import { gateSample } from "../../sample.js";
 import { t } from "../../tap.js";
 import { views } from "../diagram/first-page.js";
 import { PIPE, promptOn } from "./terminal.js";
@@ -25,7 +26,7 @@ const HUNG = "c1 does not answer";
 const WRITES = { plain: {}, "2pc": { protocol: "2pc" }, "3pc": { protocol: "3pc" }, id: { id: "b" } } as const;
 
 /** Each row has a fault, the first line of `status`, the banner's explanation, and the kinds of writes that still commit. */
-for (const [options, fault, first, banner, commits] of [
+for (const [options, fault, first, banner, commits] of gateSample([
   [{}, "crash n2", "Writes fail: n2 is down.", /^Every write needs n2, so/, []],
   [{}, "crash c1", TWO_PHASE, /^Two-phase writes need c1, so they are refused\. Three-phase writes do not/, ["3pc"]],
   [{ protocol: "3pc" }, "crash c1", TWO_PHASE, /^Two-phase writes need c1/, ["plain", "3pc", "id"]],
@@ -41,7 +42,7 @@ for (const [options, fault, first, banner, commits] of [
   [{ hosts: "processes" }, "hang c1", `Writes may wait or fail: ${HUNG}.`, /^Some writes need c1/, ["plain"]],
   [{ hosts: "processes", protocol: "3pc" }, "hang c1", `Writes fail: ${HUNG}.`, /^Writes wait for c1/, []],
   [{ hosts: "processes", membership: "up-set" }, "hang n2", "Writes fail: n2 does not answer.", /^Writes wait/, []],
-] as const) {
+] as const)) {
   t.test(`${fault} in a cluster with the options ${JSON.stringify(options)}`, async (t) => {
     const cluster = await open({ temporary: true, replicas: 2, chaos: true, aborts: "return", ...options });
     t.teardown(() => cluster.close());

@@ -11,6 +11,7 @@ import { open } from "../../../cli/terminal/engine.js";
 import { onTerminal, userIn } from "../../documents/console.js";
 import { GENEROUS } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
+import { gateSample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 
@@ -27,11 +28,14 @@ const STATEMENTS = split([
   "crash n1 stay | status | restart n1 | repair n1 | node remove n9 | help | help put | quit",
 ]);
 
-const COMMANDS = split([
+const FIRST_COMMANDS = split([
   "run --continue statements | run --clients 2 client client | exec 'get a' | repl < client | status | trace one",
   "config | jobs | folder list | top --count 1 | record run.ayes --seconds 0.1 | replay run.ayes | debug run.ayes",
   "backup copy.ayes | restore copy.ayes copy | verify copy | compact copy | doctor copy --port 0 | export > rows",
   "import rows | token add ann --role admin --data copy | cert --out certs A=127.0.0.1 | migrate --print",
+]);
+/** No other command needs what these leave behind. */
+const LAST_COMMANDS = split([
   "tour partition < /dev/null | simulate --seeds 1 | explore --participants 1 --crashes 0 | completion bash | help",
   "compare-protocols --replicas 1 --transactions 1 --hosts threads | bench --seconds 0.1 --replicas 1 --clients 1",
   // These commands run until they are stopped, or for minutes. Only their errors are seen here.
@@ -40,7 +44,7 @@ const COMMANDS = split([
 ]);
 
 t.test("no command is left out", async (t) => {
-  const used = new Set([...STATEMENTS, ...COMMANDS].map((line) => line.split(" ")[0]));
+  const used = new Set([...STATEMENTS, ...FIRST_COMMANDS, ...LAST_COMMANDS].map((line) => line.split(" ")[0]));
   const names = [...createProgram(() => undefined).commands.map((command) => command.name()), ...COMMAND_NAMES];
   t.same(
     names.filter((name) => !used.has(name)),
@@ -85,13 +89,14 @@ t.test("on a terminal with colours", { skip }, async (t) => {
   await cluster.send("mails", 1);
   writeFileSync(join(cwd, "statements"), STATEMENTS.join("\n"));
   writeFileSync(join(cwd, "client"), "put z 1\nget none\n");
-  const typed = COMMANDS.map((line) => `echo "@@ ${line}"; ayes ${line}`);
+  const commands = [...FIRST_COMMANDS, ...gateSample(LAST_COMMANDS, { stride: 3 })];
+  const typed = commands.map((line) => `echo "@@ ${line}"; ayes ${line}`);
   writeFileSync(join(cwd, "typed"), ["stty cols 200", ...typed, "true"].join("\n"));
   const [program = "", ...words] = onTerminal("typed");
   const env = { ...userIn(cwd), NO_COLOR: "", TERM: "xterm-256color", AYES_URL: serving.url };
   const { stdout } = await promisify(execFile)(program, words, { cwd, env, maxBuffer: 1e8, timeout: 600_000 });
   const screens = stdout.split("@@ ").slice(1);
-  t.equal(screens.length, COMMANDS.length);
+  t.equal(screens.length, commands.length);
   for (const screen of screens.slice(0, 2)) t.ok(screen.includes("\u001b[32mcommitted"), "the terminal has colours");
   t.match(screens[0], /leave the prompt|Separate statements with/, "the script has reached its end");
   const shown = stripVTControlCharacters(stdout).split("\n");

@@ -1,7 +1,7 @@
 /** The published crash matrix says what both protocols do today. */
 
 import { readFileSync } from "node:fs";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { contains, t } from "../../tap.js";
 import { countDoubles, singles } from "./matrix-cases.js";
 import { cellOf, MATRIX, saidIn, singleCellOf, TITLES } from "./matrix-text.js";
@@ -21,7 +21,7 @@ for (const protocol of ["2pc", "3pc"] as const) {
       const cell = singleCellOf(protocol, single);
       t.equal(saidIn(table, cell)?.replace(/ [\d/]+$/, ""), cell.text, `${cell.row}, ${cell.column}`);
     }
-    for (const single of sample(found, { stride: 13 })) {
+    for (const single of gateSample(sample(found, { stride: 13 }), { outerStride: 13 })) {
       const cell = cellOf(protocol, single);
       t.equal(saidIn(table, cell), cell.text, `${cell.row}, ${cell.column}, with each second fault`);
     }

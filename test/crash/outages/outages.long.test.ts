@@ -5,7 +5,7 @@ import { SETTINGS } from "../../../actors/waits/timeouts.js";
 import { Random } from "../../../cli/prove/simulation/random.js";
 import type { CrashPoint } from "../../../runtime/client.js";
 import { skipOnWindows } from "../../requirements.js";
-import { sample, seed } from "../../sample.js";
+import { gateSample, sample, seed } from "../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES } from "../../servers/postgres-server.js";
 import { temporaryFolder } from "../../storage/folder.js";
@@ -131,7 +131,11 @@ t.test("every row of the table of variants has a setup", async (t) => {
 });
 
 // Every seed has the default commit.
-const chosen = new Set(["no other row applies", ...sample(Object.keys(SETUPS), { stride: 6 })]);
+const chosen = new Set([
+  "no other row applies",
+  ...gateSample(sample(Object.keys(SETUPS), { stride: 6 }), { first: 1, outerStride: 6 }),
+]);
 for (const [name, setup] of Object.entries(SETUPS)) if (chosen.has(name)) testOutage(name, setup);
-for (const [name, setup] of sample(Object.entries(STALLS), { stride: 3 })) testOutage(name, setup);
+for (const [name, setup] of gateSample(sample(Object.entries(STALLS), { stride: 3 }), { stride: 3, outerStride: 3 }))
+  testOutage(name, setup);
 testOutage("the default retention", { retained: SETTINGS.retainedOutcomes, faults: ["no disk"] });

@@ -12,7 +12,7 @@ import { pageAfter } from "../../cli/diagram/first-page.js";
 import { silentUrl } from "../../contract/ports.js";
 import { connect } from "../../fixture.js";
 import { afflict, compileFaultyDisk } from "../../runtime/nodes/faulty-disk.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { fillUp, noDisk, smallDisk } from "../../small-disk.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { contains, type Test, t } from "../../tap.js";
@@ -104,9 +104,9 @@ async function diagnosisAt(cluster: ReturningCluster, reason: RegExp): Promise<s
   return command ?? "";
 }
 
-// The cases mostly wait. Each seed has every host and every failure once.
+// The cases mostly wait. Outside the gate, each seed has every host and every failure once.
 t.jobs = 2;
-for (const [first, host] of HOSTS.entries()) {
+for (const [first, host] of gateSample([...HOSTS.entries()], { stride: 3 })) {
   for (const { name, reason, strike } of sample(FAILURES, { stride: FAILURES.length, first })) {
     t.test(`${host}: ${name}`, { skip }, async (t) => {
       const site = await deploy(t, host, name === "full");

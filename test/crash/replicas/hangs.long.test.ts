@@ -14,6 +14,7 @@ import { silentUrl } from "../../contract/ports.js";
 import { connect, open } from "../../fixture.js";
 import { compileFaultyDisk } from "../../runtime/nodes/faulty-disk.js";
 import { runInThread } from "../../runtime/nodes/supervisor/threads.js";
+import { gateSample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { contains, type Test, t } from "../../tap.js";
 import { Ledger, violationsOf } from "./ledger.js";
@@ -126,11 +127,14 @@ t.test("a frozen thread is ended by `restart`, or by the watchdog", async (t) =>
   await t.rejects(open({ temporary: true, watchdogMs: 3 }), { code: "invalid", message: /watchdogMs.*from 2000/ });
 });
 
-for (const [setup, nodes] of [
-  ["--protocol=2pc", ["n2", "c1"]],
-  ["--protocol=3pc", ["c1"]],
-  ["--membership=up-set", ["n1"]],
-] as const) {
+for (const [setup, nodes] of gateSample(
+  [
+    ["--protocol=2pc", ["n2", "c1"]],
+    ["--protocol=3pc", ["c1"]],
+    ["--membership=up-set", ["n1"]],
+  ] as const,
+  { stride: 3 },
+)) {
   t.test(`${setup}: the watchdog restarts a frozen process, and no write is lost`, async (t) => {
     const words = ["up", setup, "--hosts=processes", "--replicas=2", "--watchdog-ms=3000"];
     const { server, cluster } = await deploy(t, temporaryFolder(t), words);

@@ -14,7 +14,7 @@ import type { LogEntry } from "../../../runtime/api/log.js";
 import { open } from "../../fixture.js";
 import { bytesOf, contentPath, flipByte } from "../../runtime/cluster/files/stored-files.js";
 import { fileOf, flip } from "../../runtime/cluster/maintenance/damaged-cluster.js";
-import { rounds, seeds } from "../../sample.js";
+import { gateSample, rounds, seeds } from "../../sample.js";
 import { leaveFree, MIB, smallDisk } from "../../small-disk.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
@@ -152,7 +152,7 @@ async function play(t: Test, plan: Plan): Promise<void> {
   }
 }
 
-for (const seed of seeds(rounds(4, 36))) {
+for (const seed of gateSample(seeds(rounds(4, 36)))) {
   const plan = planOf(seed);
   await t.test(`seed ${seed}: ${JSON.stringify(plan)}`, (t) => play(t, plan));
 }

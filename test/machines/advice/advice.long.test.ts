@@ -1,6 +1,6 @@
 /** An operator who only follows the advice ends every failure. `run.ts` plays more seeds. */
 
-import { rounds, sample, seeds } from "../../sample.js";
+import { gateSample, rounds, sample, seeds } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { type Story, storyOf } from "./stories.js";
@@ -60,7 +60,10 @@ const KNOWN: Record<string, Story> = {
 
 const drawn = seeds(rounds(1, 3)).map((seed): [string, Story] => [`seed ${seed}`, storyOf(seed)]);
 
-for (const [name, story] of [...sample(Object.entries(KNOWN), { stride: 4 }), ...drawn]) {
+for (const [name, story] of gateSample([...sample(Object.entries(KNOWN), { stride: 4 }), ...drawn], {
+  stride: 3,
+  outerStride: 4,
+})) {
   t.test(name, { skip }, async (t) => {
     const { commands, violation } = await play(story, temporaryFolder(t));
     t.equal(violation, undefined, `${JSON.stringify(story)}: ${commands.join("; ")}`);

@@ -2,7 +2,7 @@
 
 import { exploreRequests } from "../../../../cli/prove/exploration/report.js";
 import type { RequestsOptions } from "../../../../cli/prove/exploration/requests/requests.js";
-import { takesAll } from "../../../sample.js";
+import { gateSample, takesAll } from "../../../sample.js";
 import { t } from "../../../tap.js";
 
 /** A row differs from the default commit with two replicas, which neither crash nor forget. */
@@ -36,7 +36,7 @@ const LARGE: Rows = {
   "both protocols and a node that forgets": { first: "3pc", bothProtocols: true, ownId: true, forget: 1 },
 };
 
-for (const [name, row] of Object.entries({ ...SMALL, ...(takesAll && LARGE) })) {
+for (const [name, row] of gateSample(Object.entries({ ...SMALL, ...(takesAll && LARGE) }), { first: 1 })) {
   t.test(name, { timeout: 900_000 }, async (t) => {
     const { violation, distinctStates } = exploreRequests({ first: "counted", participants: 2, crashes: 0, ...row });
     t.equal(violation, null);

@@ -9,7 +9,7 @@ import { SimulatedCluster } from "../../../../cli/prove/simulation/cluster.js";
 import { FAIR_WEATHER } from "../../../../cli/prove/simulation/network.js";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { Backlogs } from "../../../../runtime/cluster/routing/backlogs.js";
-import { seed } from "../../../sample.js";
+import { gateSample, seed } from "../../../sample.js";
 import { t } from "../../../tap.js";
 
 const VALUE = "x".repeat(50_000);
@@ -116,8 +116,8 @@ const MODES: Record<string, [mode: Partial<Plan>, ...outages: string[][]]> = {
   "a register": [{ register: true }, [REGISTER], [REGISTER, "n2"]],
 };
 
-for (const [name, [mode, ...outages]] of Object.entries(MODES)) {
-  for (const victims of outages) {
+for (const [first, [name, [mode, ...outages]]] of Object.entries(MODES).entries()) {
+  for (const victims of gateSample(outages, { stride: outages.length, first })) {
     t.test(`${name}, without ${victims.join(" and ")}`, async (t) => {
       const load = new Load(mode);
       load.pass(1200 + new Random(seed, name).whole(0, 100));

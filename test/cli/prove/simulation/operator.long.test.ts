@@ -3,10 +3,10 @@
 import { planOf } from "../../../../cli/prove/simulation/plan.js";
 import { Restore } from "../../../../cli/prove/simulation/restore.js";
 import { simulate } from "../../../../cli/prove/simulation/run.js";
-import { rounds } from "../../../sample.js";
+import { gateRounds, rounds } from "../../../sample.js";
 import { t } from "../../../tap.js";
 
-const SEEDS = rounds(12, 60);
+const SEEDS = gateRounds(4, rounds(12, 60));
 const KINDS = [
   ["2pc", {}],
   ["3pc", {}],

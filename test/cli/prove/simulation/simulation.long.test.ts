@@ -5,16 +5,16 @@ import { minimize } from "../../../../cli/prove/simulation/minimize.js";
 import { MIXES, type Plan, planOf } from "../../../../cli/prove/simulation/plan.js";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { simulate } from "../../../../cli/prove/simulation/run.js";
-import { rounds, seeds } from "../../../sample.js";
+import { gateRounds, gateSample, rounds, seeds } from "../../../sample.js";
 import { t } from "../../../tap.js";
 
 /** The slice of every test run. `npm run simulate` does more. */
 const SEEDS = {
-  "2pc": rounds(80, 120),
-  "3pc": 50,
-  mixed: rounds(10, 20),
-  "up-set": rounds(10, 20),
-  partition: rounds(12, 30),
+  "2pc": gateRounds(40, rounds(80, 120)),
+  "3pc": gateRounds(10, 50),
+  mixed: gateRounds(4, rounds(10, 20)),
+  "up-set": gateRounds(4, rounds(10, 20)),
+  partition: gateRounds(6, rounds(12, 30)),
   register: 25,
 };
 /** Among these seeds a coordinator is overruled by each kind of register. */
@@ -55,7 +55,7 @@ t.test("no promise is broken where only those vote that are up to date", async (
 
 // The other tests keep their seeds, because they also require that certain events occur.
 t.test("no invariant is violated with the seeds of this run", async (t) => {
-  for (const seed of seeds(3, 1000)) {
+  for (const seed of gateSample(seeds(3, 1000), { stride: 3 })) {
     const plans = [
       ...MIXES.map((protocol) => planOf(seed, protocol)),
       planOf(seed, "3pc", { membership: "up-set" }),

@@ -8,7 +8,7 @@ import type { ReturningCluster } from "../../../../runtime/client.js";
 import { tryOr } from "../../../../runtime/support/thrown-values.js";
 import { startAyes } from "../../../cli/ayes.js";
 import { connect, open } from "../../../fixture.js";
-import { rounds, seeds } from "../../../sample.js";
+import { gateSample, rounds, seeds } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -80,7 +80,7 @@ async function checkWhole(t: Test, cluster: ReturningCluster, writes: readonly n
       }
 }
 
-for (const seed of seeds(rounds(5, 60))) {
+for (const seed of gateSample(seeds(rounds(5, 60)))) {
   const random = new Random(seed, "copies");
   const flags = [...(KINDS[seed % KINDS.length] ?? []), "--replicas", String(random.pick([1, 2, 2, 3, 3]))];
   t.test(`seed ${seed}: ${flags.join(" ")}`, { skip }, async (t) => {

@@ -6,6 +6,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { lockFolder } from "../../../../runtime/cluster/data-folder/lock-file.js";
 import { MAIN } from "../../../cli/ayes.js";
+import { gateSample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
@@ -64,11 +65,11 @@ t.test("a volume that the service enters through its group, with a node on anoth
   t.equal(execute(AS_SERVICE, data, "get stock"), "5");
 });
 
-for (const [name, uid, mode] of [
+for (const [name, uid, mode] of gateSample([
   ["the service", SERVICE, 0o700],
   ["its group", 0, 0o770],
   ["its group, which others may list", 0, 0o2775],
-] as const) {
+] as const)) {
   t.test(`a restore into an empty folder of ${name}`, asRoot, async (t) => {
     const data = folderOf(`restored-${uid}-${mode}`, uid, mode);
     ayes({}, "restore", "backup.ayes", data);

@@ -8,6 +8,7 @@ import { buffer } from "node:stream/consumers";
 import { until } from "../../../../cli/terminal/polling.js";
 import { tryOr } from "../../../../runtime/support/thrown-values.js";
 import { open } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
@@ -20,7 +21,7 @@ function readEveryFile(data: string): void {
     tryOr(undefined, () => statSync(join(data, name)).isFile() && readFileSync(join(data, name)));
 }
 
-for (const hosts of ["threads", "processes"] as const) {
+for (const hosts of gateSample(["threads", "processes"] as const, { first: 1 })) {
   t.test(`an application that reads its data folder can verify and back up while it writes: ${hosts}`, async (t) => {
     const data = temporaryFolder(t);
     const failures: string[] = [];

@@ -7,7 +7,7 @@ import { Examiner } from "../../../../runtime/cluster/examiner/examiner.js";
 import { checkContents } from "../../../../runtime/cluster/maintenance/verify.js";
 import { readIdentity } from "../../../../storage/guard.js";
 import { settled } from "../../../fixture.js";
-import { sample } from "../../../sample.js";
+import { gateSample, sample } from "../../../sample.js";
 import { t } from "../../../tap.js";
 import {
   bytesOf,
@@ -28,7 +28,7 @@ for (const hosts of sample(["threads", "processes"] as const)) {
     const { data, cluster } = await clusterOfFiles(t, { hosts });
     const bytes = bytesOf(1);
     await cluster.files.write("a", bytes);
-    for (const [name, harm] of Object.entries(HARMS)) {
+    for (const [name, harm] of gateSample(Object.entries(HARMS), { outerStride: 2 })) {
       harm(contentPath(data, "n2", bytes));
       const reading = await cluster.files.read("a", { replica: "n2" });
       t.ok(bytes.equals(await reading.bytes()), `${name}: the answer is right`);
@@ -57,7 +57,7 @@ t.test("damaged everywhere, nothing wrong is given out", async (t) => {
   t.ok(bytes.subarray(2 * MIB).equals(await after.bytes()), "what is whole can still be read");
   await cluster.files.write("b", bytes);
   t.ok(bytes.equals(await (await cluster.files.read("a")).bytes()), "the same bytes written again mend it");
-  for (const harm of Object.values(HARMS)) {
+  for (const harm of gateSample(Object.values(HARMS), { first: 1, outerStride: 2 })) {
     for (const node of REPLICAS) harm(contentPath(data, node, bytes));
     await t.rejects(async () => (await cluster.files.read("a")).bytes(), { code: "corrupt-data" });
     await cluster.files.write("b", bytes);

@@ -10,6 +10,7 @@ import type { LogEntry } from "../../../../runtime/api/log.js";
 import { readShape } from "../../../../runtime/cluster/data-folder/cluster-file.js";
 import { runAyes } from "../../../cli/ayes.js";
 import { open } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { harm, harmSilently } from "../../../storage/harm.js";
 import { startsWith, type Test, t } from "../../../tap.js";
@@ -64,8 +65,8 @@ const FINDERS: Record<string, (cluster: ReturningCluster) => Promise<unknown>> =
     (await cluster.transact([{ op: "add", key: "key-77", delta: 0 }], { retry: false })).outcome,
   "the scrub": async () => undefined,
 };
-const FOUND = Object.entries(FINDERS).flatMap(([finder, find]) =>
-  (["threads", "processes"] as const).map((hosts) => ({ finder, find, hosts })),
+const FOUND = Object.entries(FINDERS).flatMap(([finder, find], first) =>
+  gateSample(["threads", "processes"] as const, { first }).map((hosts) => ({ finder, find, hosts })),
 );
 
 /** Damages the value of `key-77`, which a search still finds. */

@@ -6,6 +6,7 @@ import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { open, settled } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { fillUp, noDisk, smallDisk } from "../../../small-disk.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
@@ -121,7 +122,7 @@ t.test("a heuristic decision does not contradict the log of a node that is down"
   t.match(await answer, { outcome: "committed" });
 });
 
-for (const lost of ["n1", "n2", "n3"]) {
+for (const lost of gateSample(["n1", "n2", "n3"], { stride: 3 })) {
   t.test(`in-sync replicas that were stopped cleanly survive the loss of ${lost}`, async (t) => {
     const data = temporaryFolder(t);
     {

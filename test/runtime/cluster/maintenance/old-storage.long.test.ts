@@ -9,6 +9,7 @@ import type { OpenOptions } from "../../../../runtime/api/cluster/open-options.j
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { connect, open, serve, settled } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { leaveFree, MIB, noDisk, smallDisk } from "../../../small-disk.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
@@ -43,7 +44,7 @@ function replaced(data: string): string[] {
   return readdirSync(join(data, "nodes")).filter((name) => name.includes("."));
 }
 
-for (const command of ["repair", "replace"]) {
+for (const command of gateSample(["repair", "replace"], { first: 1 })) {
   t.test(`${command} keeps the only copy of a file, and mends a damaged copy`, async (t) => {
     const { data, cluster } = await used(t, {});
     const [only, damaged] = [bytesOf(1), bytesOf(2)];
@@ -98,7 +99,7 @@ function overwrite(data: string, change: (bytes: Buffer) => Buffer): void {
   writeFileSync(fileOf(data, "n1"), change(readFileSync(fileOf(data, "n1"))));
 }
 
-for (const [name, harm] of Object.entries(HARMS)) {
+for (const [name, harm] of gateSample(Object.entries(HARMS), { stride: 3 })) {
   t.test(`an outdated source does not replace storage with a damaged ${name}`, async (t) => {
     const data = await withOutdatedSource(t);
     harm(data);
@@ -193,7 +194,7 @@ async function withOpenCommit(t: Test, hasAborted: boolean): Promise<string> {
   return data;
 }
 
-for (const command of ["repair", "replace", "remove"] as const) {
+for (const command of [...gateSample(["repair", "remove"] as const), "replace"] as const) {
   t.test(`${command} ends a three-phase commit as the log of the damaged replica says`, async (t) => {
     const hasAborted = command !== "replace";
     const data = await withOpenCommit(t, hasAborted);

@@ -9,6 +9,7 @@ import type { LogEntry } from "../../../../runtime/api/log.js";
 import { readShape } from "../../../../runtime/cluster/data-folder/cluster-file.js";
 import { runAyes } from "../../../cli/ayes.js";
 import { open, settled } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 import { diverge } from "./damaged-cluster.js";
@@ -53,7 +54,7 @@ async function refused(cluster: ReturningCluster, node: string) {
   return nodeOf(await cluster.status(), node);
 }
 
-for (const hosts of ["threads", "processes"] as const) {
+for (const hosts of gateSample(["threads", "processes"] as const, { first: 1 })) {
   t.test(`a replica in ${hosts} stays down at every start, until it is repaired`, async (t) => {
     const { data } = await withSnapshot(t, "n1");
     const verdict = { reason: /n1 has gone back in time: it lacks transaction deposit/, next: /`ayes repair n1`/ };

@@ -9,6 +9,7 @@ import { activityOf } from "../../../../runtime/nodes/state/activity.js";
 import { open } from "../../../fixture.js";
 import { timeLimit } from "../../../limits.js";
 import { skipOnWindows } from "../../../requirements.js";
+import { gateSample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 import { runInThread } from "./threads.js";
@@ -20,7 +21,7 @@ const DISK = `mkdir disk; mkfs.ext4 -q image 256M >&2; mount -o loop image disk
   trap '' PIPE; trap 'fsfreeze -u disk || true; umount -l disk' EXIT
   echo mounted; read line; fsfreeze -f disk; echo frozen; sleep 7; fsfreeze -u disk; echo thawed; read line`;
 
-for (const hosts of ["threads", "processes"] as const) {
+for (const hosts of gateSample(["threads", "processes"] as const, { first: 1 })) {
   t.test(`the watchdog spares a replica during a long vote in ${hosts}`, async (t) => {
     await using cluster = await open({ temporary: true, replicas: 1, hosts, watchdogMs: WATCHDOG_MS });
     await cluster.constrain("list", { shape: { type: "array", uniqueItems: true } });
@@ -33,7 +34,9 @@ for (const hosts of ["threads", "processes"] as const) {
     }
     t.match(nodeOf(await cluster.status(), "n1"), { restarts: 0 });
   });
+}
 
+for (const hosts of gateSample(["threads", "processes"] as const)) {
   t.test(`the watchdog spares ${hosts} while their only disk is frozen`, { skip: cannotFreeze() }, async (t) => {
     const folder = temporaryFolder(t);
     const shell = spawn("sh", ["-ec", DISK], { cwd: folder, detached: true, stdio: ["pipe", "pipe", "ignore"] });

@@ -15,6 +15,7 @@ import { killHard } from "../../../crash/kill-hard.js";
 import { connect, GENEROUS, isHeld, join, open, serve, settled } from "../../../fixture.js";
 import { CLIENTS } from "../../../http/clients.js";
 import { skipOnWindows } from "../../../requirements.js";
+import { gateSample } from "../../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { contains, type Test, t } from "../../../tap.js";
@@ -93,7 +94,7 @@ const ENGINES: Record<string, (t: Test) => Promise<{ app: App } & ReturnType<typ
   },
 };
 
-for (const [name, start] of Object.entries(ENGINES)) {
+for (const [name, start] of gateSample(Object.entries(ENGINES))) {
   t.test(`a retry after an abort commits once in ${name}`, { skip: name === "etcd" && NO_ETCD }, async (t) => {
     const { app, ask, pay } = await start(t);
     for (const key of ["payment-7", idAt(Date.now() - 2 * DAY_MS)]) {
@@ -211,7 +212,7 @@ t.test("the keys of different tokens do not meet", async (t) => {
   for (const id of jobs) t.match(await cluster.transaction(() => 7, { id: String(id) }), { value: 7 });
 });
 
-for (const replicas of [1, 2]) {
+for (const replicas of gateSample([1, 2])) {
   t.test(`a key that was an id, as in 0.11.0, is used for every token with ${replicas} replicas`, async (t) => {
     const options = { data: temporaryFolder(t), replicas, settings: { retainedOutcomes: RETAINED } };
     const { cluster, clients } = await withTokens(t, options, ["shop"]);

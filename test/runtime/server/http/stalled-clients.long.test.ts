@@ -11,7 +11,7 @@ import { encodeFrame } from "../../../../runtime/network/frames.js";
 import { peakDuring, privateMemory } from "../../../bench/private-memory.js";
 import { startAyes } from "../../../cli/ayes.js";
 import { connect } from "../../../fixture.js";
-import { rounds, sample } from "../../../sample.js";
+import { gateSample, rounds, sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -96,7 +96,7 @@ await t.test("a fifth backup waits until another has ended", async (t) => {
   for (const backup of backups) await backup.return?.();
 });
 
-for (const [name, stall] of sample(Object.entries(STALLS), { stride: 3 })) {
+for (const [name, stall] of gateSample(sample(Object.entries(STALLS), { stride: 3 }), { outerStride: 3 })) {
   await t.test(name, { skip }, async (t) => {
     const peak = await peakDuring([server.pid], () => outlast(t, stall));
     t.ok(
