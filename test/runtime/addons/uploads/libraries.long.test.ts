@@ -38,7 +38,8 @@ for (const [database, skip] of Object.entries(SKIPPED) as [Database, string | fa
     if (database === "PostgreSQL") await owned.query("create role tenant; grant insert, select on orders to tenant");
     const libraries = Object.entries(LIBRARIES).filter(([name]) => databasesOf(name).includes(database));
     libraries.push(...ormsOn(database));
-    const sampled = database === "PGlite" ? [[database, owned.driver] as const] : sample(libraries, { outerStride: 2 });
+    const sampled: typeof libraries =
+      database === "PGlite" ? [[database, owned.driver]] : sample(libraries, { outerStride: 2 });
     for (const [name, open] of gateSample(sampled, { stride: Math.min(2, sampled.length), outerStride: 4 })) {
       const client = (await open({ address: owned.address, decides: true, connections: 1 })) as Client;
       const first: Step[] = database === "PostgreSQL" ? [(tx) => client.run(tx, "set local role tenant")] : [];
