@@ -16,7 +16,7 @@ async function judge(t: Test, deciders: readonly Decider[], lives: number, crowd
 }
 
 t.test("a cluster in the program decides for PGlite, a folder and objects, or PGlite for them", (t) => {
-  return judge(t, sample(["keys-notes", "local"]), rounds(2, 20));
+  return judge(t, sample(["keys-notes", "local"]), gateRounds(1, rounds(2, 20)));
 });
 
 t.test("a cluster decides for databases, or one of them for all", { skip: NO_POSTGRES || NO_MARIADB }, (t) => {

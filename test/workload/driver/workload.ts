@@ -25,7 +25,8 @@ const SAMPLE_MS = 1000;
 const BUSY_MS = 2000;
 const SLOWDOWN = 5;
 
-export type Options = Choice & { package?: string | undefined; recoveryMs?: number };
+/** `stretch` multiplies the intervals between the calls. Default: 1. */
+export type Options = Choice & { package?: string | undefined; recoveryMs?: number; stretch?: number };
 /** `file` has the whole history. It exists only if there are violations. */
 export type Result = { options: Options; events: readonly Event[]; violations: Violation[]; file: string };
 
@@ -58,7 +59,7 @@ export async function runWorkload(options: Options): Promise<Result> {
   }
 }
 
-async function exercise(fleet: Fleet, plan: Plan, choice: Choice): Promise<void> {
+async function exercise(fleet: Fleet, plan: Plan, { stretch = 1, ...choice }: Options): Promise<void> {
   await fleet.install();
   await fleet.fill();
   const batches = batchesOf(choice, plan.processes);
@@ -69,7 +70,7 @@ async function exercise(fleet: Fleet, plan: Plan, choice: Choice): Promise<void>
   };
   const call = async (): Promise<void> => {
     const { afterMs, slot, calls } = batches.next().value;
-    await sleep(Date.now() < busyUntil ? afterMs : SLOWDOWN * afterMs);
+    await sleep(stretch * (Date.now() < busyUntil ? afterMs : SLOWDOWN * afterMs));
     fleet.at(slot)?.tell("offer", calls);
   };
   const sample = async (): Promise<void> => {
