@@ -16,7 +16,8 @@ import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
-import { runAyes } from "../ayes.js";
+import { type Ended, runAyes } from "../ayes.js";
+import { repeater } from "../repeater.js";
 
 // Failed attempts are reported as warnings.
 process.removeAllListeners("warning");
@@ -32,9 +33,11 @@ type Ayes = (line: string, ...more: string[]) => Promise<Answer>;
 /** `readOnlyUrl` is that of a role which may only select. */
 type Place = { url: string; open(): Promise<ReturningStore>; readOnlyUrl?(): Promise<string> };
 
-function ayesAt(url: string): Ayes {
+const repeated = repeater(t, folder);
+
+function ayesAt(url: string, run: (words: string[]) => Promise<Ended> = repeated): Ayes {
   return async (line, ...more) => {
-    const { code, out, err } = await runAyes(folder, ["jobs", ...line.split(" "), ...more, "--url", url, "--json"]);
+    const { code, out, err } = await run(["jobs", ...line.split(" "), ...more, "--url", url, "--json"]);
     return { code, ...JSON.parse(out || err) };
   };
 }
@@ -209,7 +212,8 @@ t.test("without --url, a missing cluster leads to the option for a database", as
 t.test("states, sagas and mistyped queues", async (t) => {
   const { url, open } = await placeOf(t, inCluster());
   const app = await open();
-  const type = (line: string) => runAyes(folder, ["jobs", ...line.split(" ")], { AYES_URL: url });
+  const run = repeater(t, folder, { AYES_URL: url });
+  const type = (line: string) => run(["jobs", ...line.split(" ")]);
   const mails = app.queue("mails");
   await mails.send(null, { id: "flaky" });
   await mails.drain(() => Promise.reject(new Error("try later")), { backoffMs: 1e9 });
@@ -292,9 +296,9 @@ t.test("a pipe gets all jobs, or an error", async (t) => {
   const server = await serve(cluster);
   t.teardown(() => server.close());
   const send = (length: number) => cluster.queue("many").sendMany(Array.from({ length }, () => ({ data: 1 })));
+  const piped = ayesAt(server.url, (words) => runAyes(folder, words));
   await send(150);
-  for (const line of ["list many", "list many --state waiting"])
-    t.equal((await idsOf(ayesAt(server.url)(line)))?.length, 150, line);
+  for (const line of ["list many", "list many --state waiting"]) t.equal((await idsOf(piped(line)))?.length, 150, line);
   for (const _ of [1, 2]) await send(5000);
-  t.match(await ayesAt(server.url)("list many"), { code: 2, error: { code: "too-large" } });
+  t.match(await piped("list many"), { code: 2, error: { code: "too-large" } });
 });

@@ -12,6 +12,7 @@ import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { startsWith, type Test, t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
+import { repeater } from "../repeater.js";
 
 type Subject = {
   url: string;
@@ -28,8 +29,10 @@ mkdirSync(`${folder}/node_modules`);
 const driver = JSON.stringify(createRequire(import.meta.url).resolve("libsql"));
 writeFileSync(`${folder}/node_modules/better-sqlite3.js`, `module.exports = require(${driver});`);
 
+const repeated = repeater(t, folder);
+
 function ayes({ url }: Pick<Subject, "url">, words: string) {
-  return runAyes(folder, [...words.split(" "), "--url", url]);
+  return repeated([...words.split(" "), "--url", url]);
 }
 
 function skipWithoutClient(name: string): string | false {
@@ -85,7 +88,7 @@ async function use(t: Test, db: Stores[string]): Promise<void> {
 
 async function migrations(t: Test, create: () => Promise<Subject>, client: string): Promise<void> {
   const db = await create();
-  const runs = await Promise.all([1, 2, 3].map(() => ayes(db, "migrate --json")));
+  const runs = await Promise.all([1, 2, 3].map(() => runAyes(folder, ["migrate", "--json", "--url", db.url])));
   t.match(runs, [{ code: 0 }, { code: 0 }, { code: 0 }], "concurrent runs succeed");
   const first = runs.map(({ out }) => JSON.parse(out)).find(({ previousVersion }) => previousVersion === 0);
   t.match(first, { version: 2, created: startsWith(["ayes_changes", "ayes_decisions"]) });
