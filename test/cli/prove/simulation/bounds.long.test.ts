@@ -141,7 +141,9 @@ for (const [first, [name, [mode, ...outages]]] of Object.entries(MODES).entries(
 
       const healedAt = load.cluster.agenda.now;
       for (const victim of victims) load.set(victim, false);
-      load.pass(5000, () => load.committedAt > healedAt && load.sample(victims).open < 5);
+      const hasRecovered = () => load.committedAt > healedAt && load.sample(victims).open < 5;
+      // Listing a thousand open transactions after every event would take seconds.
+      while (load.cluster.agenda.now - healedAt < 5000 && !hasRecovered()) load.pass(EVERY_MS);
       t.ok(load.cluster.agenda.now - healedAt < 4000, "within seconds, writes commit and the old ones have ended");
     });
   }
