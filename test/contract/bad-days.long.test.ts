@@ -104,9 +104,9 @@ async function fullDay(t: Test, setting: Setting, isEtcd: boolean): Promise<void
   if (isEtcd) t.match(await members(), [{ alarms: [] }]);
 }
 
-// The engines run side by side, because they mostly wait.
+// The engines run side by side, because they mostly wait. In the gate, natural-programs.long.test.ts takes the other engines.
 t.jobs = Object.keys(ENGINES).length;
-for (const [first, [name, { skip, start }]] of Object.entries(ENGINES).entries()) {
+for (const [first, [name, { skip, start }]] of gateSample(Object.entries(ENGINES), { first: 1 }).entries()) {
   t.test(name, { skip }, async (t) => {
     const engine = await start(t);
     t.teardown(() => engine.stop());

@@ -6,7 +6,7 @@ import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { pglite, type ReturningStore } from "../../../../runtime/client.js";
 import { join } from "../../../fixture.js";
-import { gateSample } from "../../../sample.js";
+import { gateRounds, gateSample } from "../../../sample.js";
 import { NO_ETCD } from "../../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../../servers/pglite-folder.js";
 import { type Database, type Handle, SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
@@ -36,7 +36,7 @@ for (const kind of sampledKinds("MySQL")) {
     const database = await server.database();
     await using app = await join({ db: database.store() });
     await using other = await join({ db: database.store() });
-    await checkEngine(t, app, other, kind === "PostgreSQL" ? 1 : 3);
+    await checkEngine(t, app, other, kind === "PostgreSQL" ? gateRounds(2, 1) : 3);
     await t.test("a function that has the only connection, and its savepoints", (t) => checkBranch(t, database));
     const isPostgres = kind === "PostgreSQL";
     const pool = isPostgres ? new Pool({ connectionString: database.url }) : createPool(database.url);
