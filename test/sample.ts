@@ -44,9 +44,9 @@ export function rounds(few: number, all: number): number {
 /** `.ci/run` without `--all` sets this variable, because it has only an hour. */
 const isGate = process.env.AYES_TEST_GATE !== undefined && !takesAll;
 
-/** Returns a sample of the cases in the gate, and all cases in any other run. */
-export function gateSample<T>(cases: readonly T[], sampling?: Sampling): T[] {
-  return isGate ? sample(cases, sampling) : [...cases];
+/** Returns a sample with at least one of the cases in the gate, and all cases in any other run. */
+export function gateSample<T>(cases: readonly T[], { stride = 2, ...rest }: Sampling = {}): T[] {
+  return isGate ? sample(cases, { ...rest, stride: Math.min(stride, cases.length) }) : [...cases];
 }
 
 /** Returns the first number of rounds in the gate, and the second in any other run. */

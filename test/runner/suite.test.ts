@@ -59,7 +59,7 @@ t.test("the seed is printed, and consecutive seeds reach every case and every pa
 
 t.test("only the gate takes the smaller samples", async (t) => {
   const code = `import { gateRounds, gateSample } from "${new URL("../sample.js", import.meta.url)}";
-    t.fail("took " + gateSample(["a", "b"]) + gateRounds(1, 2));`;
+    t.fail("took " + gateSample(["a", "b"], { stride: 3, first: 2 }) + gateRounds(1, 2));`;
   const took = (AYES_TEST_GATE?: string, AYES_TEST_ALL?: string) =>
     /took (.*)/.exec(
       runFiles(t, { "a.mjs": code }, { AYES_TEST_SEED: "0", AYES_TEST_GATE, AYES_TEST_ALL }).stdout,
