@@ -112,7 +112,8 @@ async function everySubcommand(t: Test, { url, open, readOnlyUrl }: Place): Prom
     }
     const exported = await runAyes(folder, ["export", readerUrl]);
     t.match(exported, { code: 0, out: /no such address/ }, "its export has the jobs");
-    t.match(await reader("cancel mails late"), { error: { message: /denied/ } });
+    const message = url.startsWith("postgres") ? /has tables for jobs, but this role may not use them/ : /denied/;
+    t.match(await reader("cancel mails late"), { error: { message } });
   }
   await change(t, ayesAt(url), app);
 }
