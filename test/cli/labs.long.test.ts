@@ -14,7 +14,7 @@ import { LABS } from "../../cli/lab/labs.js";
 import { Tour } from "../../cli/lab/tour.js";
 import { open } from "../../cli/terminal/engine.js";
 import { until } from "../../cli/terminal/polling.js";
-import { sample } from "../sample.js";
+import { gateSample, sample } from "../sample.js";
 import { t } from "../tap.js";
 import { errorsIn } from "./diagram/frames.js";
 
@@ -55,7 +55,7 @@ const LESSONS: Readonly<Record<string, readonly [step: number, RegExp][]>> = {
   "first-arrival": [[2, /seat: locked by Ann.*"seat" is locked by Ann, which arrived there first/s]],
 };
 
-for (const lab of sample(LABS)) {
+for (const lab of gateSample(sample(LABS), { outerStride: 2 })) {
   t.test(lab.name, async (t) => {
     const { taken, isOver } = await toured(lab);
     for (const { say, found } of taken) {

@@ -9,7 +9,7 @@ import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
 import { serve } from "../../cli/commands/serving.js";
 import { open } from "../../cli/terminal/engine.js";
-import { sample } from "../sample.js";
+import { gateSample, sample } from "../sample.js";
 import { MariadbServer, NO_MARIADB } from "../servers/mariadb-server.js";
 import { PGLITE_FLAGS } from "../servers/pglite-flags.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
@@ -105,7 +105,7 @@ t.test("every example compiles", async (t) => {
   );
 });
 
-for (const program of sample(programs)) {
+for (const program of gateSample(sample(programs), { outerStride: 2 })) {
   const { name, code, prints, isService } = program;
   const skip = (code.includes("DATABASE_URL") && NO_POSTGRES) || (code.includes("MYSQL_URL") && NO_MARIADB);
   t.test(name, { skip }, async (t) => {

@@ -16,6 +16,7 @@ import {
 import { idAt } from "../../runtime/encoding/ids.js";
 import { RETENTION_MS } from "../../runtime/engines/idempotency.js";
 import { connect, GENEROUS, join, open, serve } from "../fixture.js";
+import { gateSample } from "../sample.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { type Kind, SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
@@ -325,7 +326,7 @@ t.test("each row and column of the table has a test", async (t) => {
   );
 });
 
-for (const [name, { start, skip = false }] of Object.entries(ENGINES)) {
+for (const [name, { start, skip = false }] of gateSample(Object.entries(ENGINES), { first: 1 })) {
   t.test(`the table is true in ${name}`, { skip }, async (t) => {
     const engine = await start(t);
     const begun: { title: string; ageMs: number; check(t: Test): Promise<void> }[] = [];

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, textOf } from "../documents/pages.js";
 import { skipWithout } from "../requirements.js";
-import { sample } from "../sample.js";
+import { gateSample, sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 
@@ -79,7 +79,7 @@ async function run(t: Test, { flags = [], main, file = "app.mjs" }: Way, hosts: 
   return child.killed || child.exitCode === 0 ? output : `${output}\nFailed with ${child.signalCode ?? child.exitCode}`;
 }
 
-for (const [place, [name, way]] of Object.entries(WAYS).entries()) {
+for (const [place, [name, way]] of gateSample([...Object.entries(WAYS).entries()], { outerStride: 2 })) {
   for (const hosts of sample(["threads", "processes"], { first: place })) {
     t.test(`${name}, with nodes in ${hosts}`, { skip: way.skip ?? false }, async (t) => {
       const output = await run(t, way, hosts);

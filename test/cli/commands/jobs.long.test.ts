@@ -10,7 +10,7 @@ import type { View } from "../../../cli/terminal/view.js";
 import { type ReturningStore, sqlite } from "../../../runtime/client.js";
 import { join, open, serve } from "../../fixture.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/addons/jobs/shops.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
@@ -136,7 +136,7 @@ const PLACES: Record<string, { skip: string | false; start(t: Test): Promise<Pla
   },
 };
 
-for (const [name, { skip, start }] of sample(Object.entries(PLACES), { stride: 3 }))
+for (const [name, { skip, start }] of gateSample(sample(Object.entries(PLACES), { stride: 3 }), { outerStride: 3 }))
   t.test(`in ${name}`, { skip }, async (t) => everySubcommand(t, await start(t)));
 
 const GRANTS = {

@@ -7,6 +7,7 @@ import { type Stores, sqlite } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { skipWithout } from "../../requirements.js";
 import { firstJob } from "../../runtime/addons/databases/postgres/layout/databases.js";
+import { gateSample } from "../../sample.js";
 import { type Kind, SKIP, type SqlServer, sampledKinds, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
@@ -148,7 +149,7 @@ async function limits(t: Test, create: () => Promise<Subject>): Promise<void> {
   });
 }
 
-for (const kind of sampledKinds("MySQL")) {
+for (const kind of gateSample(sampledKinds("MySQL"), { first: 1, outerStride: 2 })) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     await migrations(t, () => onServer(server, kind), kind === "PostgreSQL" ? "psql" : "mysql");

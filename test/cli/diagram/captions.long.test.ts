@@ -10,6 +10,7 @@ import { poll, until } from "../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { CRASH_POINTS, type CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
 import { defaultDeadlines } from "../../fixture.js";
+import { gateSample } from "../../sample.js";
 import { type Test, t } from "../../tap.js";
 import { errorsIn } from "./frames.js";
 
@@ -120,7 +121,7 @@ async function crashes(t: Test, cluster: ReturningCluster, at: CrashPoint): Prom
   );
 }
 
-for (const protocol of ["2pc", "3pc"] satisfies ProtocolName[]) {
+for (const protocol of gateSample(["2pc", "3pc"] satisfies ProtocolName[], { first: 1 })) {
   t.test(protocol, async (t) => {
     const cluster = await defaultDeadlines.open({
       temporary: true,

@@ -5,7 +5,7 @@ import { CRASH_POINTS, type CrashPoint } from "../../../runtime/api/cluster/cras
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Result, Status } from "../../../runtime/client.js";
 import { answeredStatus, open, settled } from "../../fixture.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { type Test, t } from "../../tap.js";
 import { type Page, pageAfter } from "./first-page.js";
 import { lockedAfter, presentErrors, storyErrors, type Truth } from "./first-page-judge.js";
@@ -148,7 +148,7 @@ function areLocksAsJudged(down: ReadonlySet<string>): () => Promise<boolean> {
 }
 
 let races = 0;
-for (const [number, situation] of situations().entries()) {
+for (const [number, situation] of gateSample([...situations().entries()])) {
   await t.test(JSON.stringify(situation), async (t) => {
     const { variant, writers, fault, timesOut } = situation;
     const [key, before] = [`key${number}`, await cluster.status()];

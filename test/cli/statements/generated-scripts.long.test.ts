@@ -11,7 +11,7 @@ import { refusalOf } from "../../../cli/statements/doubts.js";
 import { pieces } from "../../../cli/statements/parsing/pieces.js";
 import type { Statement } from "../../../cli/statements/statement.js";
 import { NO_HISTORY, releasedPackage } from "../../runtime/released.js";
-import { rounds, seeds } from "../../sample.js";
+import { gateSample, rounds, seeds } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
@@ -58,7 +58,7 @@ t.test(
     const old = (await import(pathToFileURL(module).href)) as { pieces: typeof pieces };
     const differing: object[] = [];
     let statements = 0;
-    for (const seed of seeds(rounds(500, 10_000))) {
+    for (const seed of gateSample(seeds(rounds(500, 10_000)), { stride: 3 })) {
       const { clean, noisy } = generateScript(new Random(seed), false);
       const meaning = await meaningOf(clean);
       statements += meaning.length;
@@ -75,7 +75,7 @@ t.test(
   { skip: NO_HISTORY },
   async (t) => {
     const scripts: Script[] = [];
-    for (const seed of seeds(rounds(40, 600))) {
+    for (const seed of gateSample(seeds(rounds(40, 600)), { stride: 3 })) {
       const script = generateScript(new Random(seed), true);
       // The last release runs an ambiguous write.
       let refusal: unknown;

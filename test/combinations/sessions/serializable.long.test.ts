@@ -4,7 +4,7 @@ import { deferred } from "../../../runtime/async/deferred.js";
 import { join } from "../../fixture.js";
 import { repeatedAfterStalls } from "../../limits.js";
 import { NO_LIBRARIES } from "../../oldest/libraries.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { SKIP } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
 import { createDatabase, type Settings } from "../provisioning.js";
@@ -52,7 +52,7 @@ const CASES: [library: string, settings?: Partial<Settings>][] = [
   ),
 ];
 
-for (const [library, settings] of CASES) {
+for (const [library, settings] of gateSample(CASES)) {
   t.test(`${library}${settings ? " with serializable as the default" : ""}`, { skip }, async (t) => {
     const { app, pool, owner } = await start(t, library, settings);
     const level = settings ? {} : SERIALIZABLE;

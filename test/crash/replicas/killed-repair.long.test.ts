@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { until } from "../../../cli/terminal/polling.js";
 import { open } from "../../fixture.js";
-import { sample } from "../../sample.js";
+import { gateSample, sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { harmSilently } from "../../storage/harm.js";
 import { t } from "../../tap.js";
@@ -28,7 +28,9 @@ await first.transact(
 );
 await first.close();
 
-for (const { hosts, hasOwnDisk, step, steps } of sample(CASES, { stride: 14, first: 5 })) {
+for (const { hosts, hasOwnDisk, step, steps } of gateSample(sample(CASES, { stride: 14, first: 5 }), {
+  outerStride: 14,
+})) {
   t.test(`in ${hosts}${hasOwnDisk ? ", on a disk of its own" : ""}, killed at step ${step}`, async (t) => {
     const [data, disk] = [temporaryFolder(t), temporaryFolder(t)];
     const [source, folder] = [join(template, "nodes", "n2"), join(data, "nodes", "n2")];

@@ -4,11 +4,11 @@ import { readdirSync, readFileSync } from "node:fs";
 import { exploreProcesses } from "../../../../cli/prove/exploration/report.js";
 import { COUNTEREXAMPLES } from "../../../golden/folder.js";
 import { play } from "../../../golden/script.js";
-import { rounds } from "../../../sample.js";
+import { gateSample, rounds } from "../../../sample.js";
 import { t } from "../../../tap.js";
 import { THREE_PHASE_MUTANTS } from "./three-phase-mutants.js";
 
-for (const { name, explored, member, violates, file } of THREE_PHASE_MUTANTS) {
+for (const { name, explored, member, violates, file } of gateSample(THREE_PHASE_MUTANTS)) {
   t.test(`found: ${name}`, async (t) => {
     const { violation } = exploreProcesses({ ...explored, roles: { member } });
     t.match(violation?.invariant, violates);

@@ -5,7 +5,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { postgres, type ReturningStore } from "../../../../runtime/client.js";
 import { Child } from "../../../crash/kill-loop.js";
 import { join } from "../../../fixture.js";
-import { sample } from "../../../sample.js";
+import { gateSample, sample } from "../../../sample.js";
 import { NO_ETCD } from "../../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";
@@ -64,7 +64,7 @@ const ENGINES = [
 ] as const;
 
 t.jobs = ENGINES.length;
-for (const [name, start, skip] of [...sample(ENGINES.slice(0, 2)), ENGINES[2]]) {
+for (const [name, start, skip] of gateSample([...sample(ENGINES.slice(0, 2)), ENGINES[2]], { outerStride: 2 })) {
   t.test(`in ${name}`, { skip }, async (t) => {
     const { programs, url, close } = await start();
     t.teardown(close);

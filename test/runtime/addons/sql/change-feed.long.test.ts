@@ -3,7 +3,7 @@
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { ReturningStore, Stores, WatchEvent } from "../../../../runtime/client.js";
-import { gateRounds, rounds, seeds } from "../../../sample.js";
+import { gateRounds, gateSample, rounds, seeds } from "../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { t } from "../../../tap.js";
 import { type Counts, History } from "./change-feed-history.js";
@@ -43,7 +43,7 @@ function valuesOf(events: readonly WatchEvent[], from: Counts, to: Counts): [obj
   ];
 }
 
-for (const kind of sampledKinds("MariaDB")) {
+for (const kind of gateSample(sampledKinds("MariaDB"), { first: 1, outerStride: 2 })) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     for (const seed of seeds(gateRounds(1, rounds(kind === "PostgreSQL" ? 4 : 2, 30)))) {

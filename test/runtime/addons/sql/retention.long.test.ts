@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import { type CustomParticipant, type Decider, sqlite } from "../../../../runtime/client.js";
 import { join } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -55,7 +56,7 @@ t.test("SQLite", { skip: NO_SQLITE }, async (t) => {
   await checkRetention(t, { store: () => sqlite(() => openSqlite(file)), query });
 });
 
-for (const kind of sampledKinds("MariaDB")) {
+for (const kind of gateSample(sampledKinds("MariaDB"), { first: 1, outerStride: 2 })) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => checkRetention(t, await (await startSqlServer(t, kind)).database()));
 }
 

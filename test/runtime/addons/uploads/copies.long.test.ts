@@ -11,6 +11,7 @@ import { customStorage, disk, postgres, type ReturningStore, sqlite } from "../.
 import { readBackup } from "../../../../runtime/cluster/maintenance/backup/backup-format.js";
 import { Shell } from "../../../cli/shell.js";
 import { generous, join, open } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { type Test, t } from "../../../tap.js";
@@ -117,7 +118,7 @@ for (const way of ["restore", "import"]) {
   });
 }
 
-for (const kind of sampledKinds("MariaDB")) {
+for (const kind of gateSample(sampledKinds("MariaDB"), { first: 1, outerStride: 2 })) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const isPostgres = kind === "PostgreSQL";
     const server = await startSqlServer(

@@ -30,7 +30,7 @@ t.test("PGlite", { skip: NO_PGLITE }, async (t) => {
   await checkEngine(t, app, app, 5);
 });
 
-for (const kind of sampledKinds("MySQL")) {
+for (const kind of gateSample(sampledKinds("MySQL"), { first: 1, outerStride: 2 })) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     const database = await server.database();

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { changeTokens } from "../../../../runtime/cluster/data-folder/token-file.js";
 import { open } from "../../../fixture.js";
-import { sample } from "../../../sample.js";
+import { gateSample, sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { snapshot } from "../../../storage/snapshot.js";
 import { type Test, t } from "../../../tap.js";
@@ -60,7 +60,7 @@ t.test("a refusal names the link, and removing the link ends it", asRoot, async 
   t.same(await work(data), [true, 5]);
 });
 
-for (const name of ["lock", "nodes/n1", "nodes/n1/lmdb", "nodes/n1/lmdb/data.mdb", "nodes/n1/mark"]) {
+for (const name of gateSample(["lock", "nodes/n1", "nodes/n1/lmdb", "nodes/n1/lmdb/data.mdb", "nodes/n1/mark"])) {
   t.test(`the service has moved ${name} to a place of its own`, asRoot, async (t) => {
     const target = join(temporaryFolder(t), "moved");
     const data = copyWithLink(t, name, target);

@@ -8,6 +8,7 @@ import type { ReturningCluster } from "../../../../runtime/client.js";
 import { fileOf } from "../../../../storage/lmdb/environment.js";
 import { stamped, vouchFor } from "../../../../storage/lmdb/untouched.js";
 import { open } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -47,7 +48,7 @@ const VOTES = {
   "a check for the absence": (app: ReturningCluster) =>
     app.transact([{ op: "put", key: "other", value: 1 }], { checks: [{ key: KEY, is: "absent" }], deadlineMs: 2000 }),
 };
-for (const [name, write] of Object.entries(VOTES)) {
+for (const [name, write] of gateSample(Object.entries(VOTES))) {
   t.test(`the replica does not vote on ${name} of a key that it has lost`, async (t) => {
     await using app = await open({ data: await damaged(t, IN_KEY) });
     t.not((await write(app)).outcome, "committed");
@@ -74,7 +75,7 @@ const USES = {
   "a write into its page": `await app.put("${KEY}a", 1);`,
   "deletions in the pages before it": `await app.transact(Array.from({ length: 200 }, (_, n) => ({ op: "del", key: "stock/" + (1000 + n) })));`,
 };
-for (const [name, use] of Object.entries(USES)) {
+for (const [name, use] of gateSample(Object.entries(USES))) {
   t.test(`the application survives ${name} after a clean close`, async (t) => {
     const data = await damaged(t, IN_LENGTH);
     const program = `const app = await (await import(${JSON.stringify(LIBRARY)})).open({ data: ${JSON.stringify(data)} });

@@ -4,6 +4,7 @@ import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../../runtime/client.js";
 import { open, settled } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
@@ -38,7 +39,7 @@ t.test("a leader that crashes between two vote requests stops no writes", async 
   t.match(await cluster.get("paid"), { value: 1 });
 });
 
-for (const more of [{}, { id: "order-1" }]) {
+for (const more of gateSample([{}, { id: "order-1" }])) {
   t.test(`a replica rejoins after its transaction is forgotten: ${JSON.stringify(more)}`, async (t) => {
     const data = temporaryFolder(t);
     await using cluster = await open({ data, replicas: 2, trace: true, ...OPTIONS });

@@ -10,7 +10,7 @@ import { newId } from "../../../../runtime/encoding/ids.js";
 import { type History, receiptOf } from "../../../crash/load.js";
 import { killAfterCommits } from "../../../crash/program-killer.js";
 import { defaultDeadlines } from "../../../fixture.js";
-import { sample } from "../../../sample.js";
+import { gateSample, sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -104,7 +104,7 @@ const POINTS: readonly CrashPlan[] = [
   { at: "after-release" },
 ];
 
-for (const plan of sample(POINTS, { stride: 3, first: 1 })) {
+for (const plan of gateSample(sample(POINTS, { stride: 3, first: 1 }), { outerStride: 3 })) {
   t.test(`the coordinator dies at ${plan.at} and its log is lost`, async (t) => {
     const data = temporaryFolder(t);
     const first = await opened(t, data);

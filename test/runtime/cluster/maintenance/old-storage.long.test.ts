@@ -247,7 +247,7 @@ const DOUBTS = {
   },
   "has a damaged log": { harm: RECORD, alone: undefined, says: /its log cannot show/ },
 };
-for (const [name, { harm, alone, says }] of Object.entries(DOUBTS)) {
+for (const [name, { harm, alone, says }] of gateSample(Object.entries(DOUBTS))) {
   t.test(`in-sync replicas wait for the operator if the damaged one ${name}`, async (t) => {
     const cluster = await afterTotalFailure(t, harm, alone);
     await t.rejects(cluster.repair("n1"), { code: "stale-store", message: says });

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Operation, type SqliteDatabase, sqlite } from "../../../../runtime/client.js";
 import { holds, MIB } from "../../../contract/files.js";
 import { connect, join } from "../../../fixture.js";
+import { gateSample } from "../../../sample.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
@@ -19,7 +20,7 @@ const MEDIUM = LARGE.subarray(0, 70_000);
 const COMMITTED = { outcome: "committed" };
 const CHUNKS = "from ayes_keys where bytes is not null";
 
-for (const kind of sampledKinds("MariaDB")) {
+for (const kind of gateSample(sampledKinds("MariaDB"), { first: 1, outerStride: 2 })) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     const [shop, ledger] = [await server.database(), await server.database()];

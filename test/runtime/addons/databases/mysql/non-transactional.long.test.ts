@@ -6,6 +6,7 @@ import { createConnection } from "mysql2/promise";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { mysql } from "../../../../../runtime/client.js";
 import { join } from "../../../../fixture.js";
+import { gateSample } from "../../../../sample.js";
 import { type Database, type Handle, SKIP, startSqlServer } from "../../../../servers/sql-servers.js";
 import { type Test, t } from "../../../../tap.js";
 
@@ -80,7 +81,7 @@ async function shopIn(t: Test, { kind, engine, driver, settings }: (typeof SETUP
   return { run, disturbances, query };
 }
 
-for (const setup of SETUPS) {
+for (const setup of gateSample(SETUPS)) {
   for (const decides of [true, false]) {
     const { kind, engine, driver } = setup;
     t.test(`${engine} in ${kind} with ${driver} (decides: ${decides})`, { skip: SKIP[kind] }, async (t) => {

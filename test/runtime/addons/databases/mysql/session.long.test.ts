@@ -4,6 +4,7 @@ import { createPool, type Pool, type PoolConnection } from "mysql2/promise";
 import type { MysqlDecider } from "../../../../../runtime/addons/databases/mysql/decider.js";
 import { mysql } from "../../../../../runtime/client.js";
 import { join } from "../../../../fixture.js";
+import { gateSample } from "../../../../sample.js";
 import { SKIP, startSqlServer } from "../../../../servers/sql-servers.js";
 import type { Test } from "../../../../tap.js";
 import { t } from "../../../../tap.js";
@@ -22,7 +23,7 @@ async function firstRow(on: Pool | PoolConnection, sql: string): Promise<unknown
   return ((await on.query({ sql, rowsAsArray: true }))[0] as unknown[][])[0] ?? [];
 }
 
-for (const kind of ["MariaDB", "MySQL"] as const) {
+for (const kind of gateSample(["MariaDB", "MySQL"] as const)) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind, SETTINGS[kind]);
     /** Each shop has a new database and one connection. With `decides: false`, a second database decides. */

@@ -9,6 +9,7 @@ import { kyselyClient, pgClient, postgresJsClient, prismaClient } from "../../..
 import { join } from "../../../../fixture.js";
 import { withGrowingDeadline } from "../../../../limits.js";
 import { skipWithout } from "../../../../requirements.js";
+import { gateSample } from "../../../../sample.js";
 import { NO_POSTGRES, PostgresServer } from "../../../../servers/postgres-server.js";
 import { t } from "../../../../tap.js";
 
@@ -49,7 +50,7 @@ t.test("roles", { skip }, async (t) => {
     return name;
   };
 
-  for (const [name, library] of Object.entries(LIBRARIES)) {
+  for (const [name, library] of gateSample(Object.entries(LIBRARIES))) {
     const clientOf = async (decides: boolean): Promise<Client> =>
       (await library({ address, connections: 1, decides })) as Client;
     const log = (): void => undefined;

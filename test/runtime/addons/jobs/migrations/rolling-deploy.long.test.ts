@@ -6,6 +6,7 @@ import { deferred } from "../../../../../runtime/async/deferred.js";
 import { type Job, postgres, type ReturningStore } from "../../../../../runtime/client.js";
 import { numbers } from "../../../../contract/jobs/scene.js";
 import { generous, join } from "../../../../fixture.js";
+import { gateSample } from "../../../../sample.js";
 import { NO_POSTGRES } from "../../../../servers/postgres-server.js";
 import { type Test, t } from "../../../../tap.js";
 import { NO_HISTORY, released } from "../../../released.js";
@@ -81,7 +82,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
     return { old, worker, handler, gate, migrated, [Symbol.asyncDispose]: () => gate.resolve() ?? old.close() };
   };
 
-  for (const ending of ["notify", "cancel"] as const)
+  for (const ending of gateSample(["notify", "cancel"] as const))
     await t.test(`after ${ending}, a parent in the table takes a child that runs from keys into account`, async (t) => {
       await using held = await heldInCall(t, "children", {});
       const parent = async (job: Job) => {
@@ -108,7 +109,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
       t.same(await parents.result("parent"), [7, "yes"]);
     });
 
-  for (const options of [{ id: "named" }, {}])
+  for (const options of gateSample([{ id: "named" }, {}]))
     await t.test(`an event wakes a saga that has suspended in keys: ${JSON.stringify(options)}`, async (t) => {
       await using held = await heldInCall(t, "sagas", options, (job) => job.waitFor("go"));
       const { id, app } = await held.migrated();

@@ -3,6 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { Job } from "../../../../../runtime/client.js";
 import { open } from "../../../../fixture.js";
+import { gateSample } from "../../../../sample.js";
 import { t } from "../../../../tap.js";
 import "../warnings.js";
 import { byOldRules } from "./old-rules.js";
@@ -88,7 +89,7 @@ const ENDINGS: Record<string, (error: unknown, job: Job) => unknown> = {
   "wrapped twice": (cause) => Promise.reject(new Error("outer", { cause: new Error("inner", { cause }) })),
   "given to job.fail": (error, job) => job.fail(error),
 };
-for (const [how, end] of Object.entries(ENDINGS)) {
+for (const [how, end] of gateSample(Object.entries(ENDINGS))) {
   t.test(`clean-up handles no failure, if the error is ${how}`, async (t) => {
     const s = await failed((tools) =>
       Promise.all(["a!", "b!", "c!"].map(tools.part)).catch((error) =>

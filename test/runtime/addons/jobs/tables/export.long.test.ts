@@ -5,6 +5,7 @@ import { deferred } from "../../../../../runtime/async/deferred.js";
 import type { ReturningStore } from "../../../../../runtime/client.js";
 import { runAyes } from "../../../../cli/ayes.js";
 import { join, open, serve } from "../../../../fixture.js";
+import { gateSample } from "../../../../sample.js";
 import { SKIP, sampledKinds, startSqlServer } from "../../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { type Test, t } from "../../../../tap.js";
@@ -79,7 +80,7 @@ async function run(t: Test, app: ReturningStore): Promise<void> {
   t.match(await queue.unschedule({ name: "yearly" }), { value: true });
 }
 
-for (const kind of sampledKinds("MariaDB")) {
+for (const kind of gateSample(sampledKinds("MariaDB"), { first: 1, outerStride: 2 })) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const folder = temporaryFolder(t);
     const copy = async (from: string, to: string): Promise<void> => {

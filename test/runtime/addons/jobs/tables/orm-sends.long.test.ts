@@ -9,7 +9,7 @@ import { createDatabase, type OwnedDatabase } from "../../../../combinations/pro
 import { Servers } from "../../../../combinations/servers.js";
 import { join } from "../../../../fixture.js";
 import { skipWithout } from "../../../../requirements.js";
-import { sample } from "../../../../sample.js";
+import { gateSample, sample } from "../../../../sample.js";
 import { SKIP } from "../../../../servers/sql-servers.js";
 import { type Test, t } from "../../../../tap.js";
 
@@ -232,7 +232,10 @@ async function sceneOf(t: Test, name: string, client: OrmClient, owned: OwnedDat
   };
 }
 
-for (const database of ["PostgreSQL", ...sample(["MariaDB", "MySQL"] as const)] as const) {
+for (const database of gateSample(["PostgreSQL", ...sample(["MariaDB", "MySQL"] as const)] as const, {
+  first: 1,
+  outerStride: 2,
+})) {
   t.test(database, { skip: NO_LIBRARIES || SKIP[database] }, async (t) => {
     const owned = await createDatabase(servers, { side: "first", database, role: "decides" });
     t.teardown(() => owned.close());

@@ -5,6 +5,7 @@ import { Pool } from "pg";
 import type { DecidingAdapter } from "../../../../../runtime/addons/databases/adapter.js";
 import { type CustomParticipant, postgres, type ReturningStore, sqlite } from "../../../../../runtime/client.js";
 import { defaultDeadlines } from "../../../../fixture.js";
+import { gateSample } from "../../../../sample.js";
 import { type Database, type Handle, SKIP, sampledKinds, startSqlServer } from "../../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
@@ -58,7 +59,7 @@ async function checkRefusal(t: Test, app: App): Promise<void> {
   }
 }
 
-for (const kind of sampledKinds("MariaDB")) {
+for (const kind of gateSample(sampledKinds("MariaDB"), { first: 1, outerStride: 2 })) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
     const database = await server.database();
