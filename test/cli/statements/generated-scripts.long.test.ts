@@ -58,7 +58,7 @@ t.test(
     const old = (await import(pathToFileURL(module).href)) as { pieces: typeof pieces };
     const differing: object[] = [];
     let statements = 0;
-    for (const seed of gateSample(seeds(rounds(500, 10_000)), { stride: 3 })) {
+    for (const seed of seeds(rounds(500, 10_000))) {
       const { clean, noisy } = generateScript(new Random(seed), false);
       const meaning = await meaningOf(clean);
       statements += meaning.length;
