@@ -23,8 +23,12 @@ function filesOf(pass: string, flags: string[] = [], seed = ""): string[] {
   return new RegExp(`^${pass} (test/.*)`, "m").exec(passes)?.[1]?.split(" ") ?? [];
 }
 
-t.test("CI runs every file, and the short suite's clusters again with late commits", async (t) => {
-  for (const flags of [[], ["--all"]]) t.same(filesOf("debian", flags).sort(), FILES.toSorted());
+t.test("--all or three seeds run every file, and the short suite's clusters again with late commits", async (t) => {
+  const gates = ["3", "4", "5"].map((seed) => filesOf("debian", [], seed));
+  for (const files of [gates.flat(), filesOf("debian", ["--all"])])
+    t.same([...new Set(files)].sort(), FILES.toSorted());
+  const left = FILES.filter((file) => !gates[0]?.includes(file)).join("\n");
+  t.notMatch(left, /(?<!\.long)\.test\.ts|^test\/(crash|formats|runtime\/cluster)\//m, "every gate has the core");
   t.not(
     filesOf("newest", [], "4").join(),
     filesOf("newest").join(),

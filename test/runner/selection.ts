@@ -88,6 +88,6 @@ function portable(path: string, from = ""): string {
   return relative(from, path).replaceAll(sep, "/");
 }
 
-function isLong(file: string): boolean {
+export function isLong(file: string): boolean {
   return file.endsWith(".long.test.ts");
 }
