@@ -15,7 +15,7 @@ export function isRefusal({ kind, why }: AyesError): boolean {
 }
 
 export class Outages {
-  readonly #report: (message: string) => void;
+  #report: ((message: string) => void) | undefined;
   /** The number of failing loops for each reason that has been reported. */
   readonly #reported = new Map<string, number>();
 
@@ -33,6 +33,11 @@ export class Outages {
     return new LoopHealth((error) => this.#enter(consequence, error));
   }
 
+  /** Ends the reports. A request that is still under way may fail because of the closing itself, and nothing retries it. */
+  close(): void {
+    this.#report = undefined;
+  }
+
   /** Returns the function that the loop calls when it has recovered. */
   #enter(consequence: string, error: AyesError): () => void {
     // Ids and durations differ between the failures of one outage.
@@ -43,7 +48,7 @@ export class Outages {
     const { key: _key, range: _range, file: _file, ...why } = error.why;
     // The code "assertion" stands for any unknown error, and its standard text adds nothing.
     const cause = error.code === "assertion" ? (why.detail ?? error.message) : causeOf(why);
-    if (loops === 0) this.#report(`${consequence}: ${cause}. Ayes keeps retrying and does not repeat this warning.`);
+    if (loops === 0) this.#report?.(`${consequence}: ${cause}. Ayes keeps retrying and does not repeat this warning.`);
     return () => {
       const left = (this.#reported.get(reason) ?? 1) - 1;
       if (left === 0) this.#reported.delete(reason);

@@ -90,6 +90,7 @@ export class Jobs implements JobSink {
       const closing = internal.isBusy ? internal.ended().then(() => store.close()) : store.close();
       // Without workers nothing is left to write, and the engine refuses further calls from this moment on.
       if (this.workers.hasStarted) await closing;
+      this.reports.outages.close();
       await Promise.all([closing, closeEngine()]);
     });
   }

@@ -1,11 +1,14 @@
 /** Commands on keys that a database keeps. */
 
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
+import { withStore } from "../../../cli/terminal/engine.js";
 import { postgres } from "../../../runtime/client.js";
 import { join } from "../../fixture.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { SKIP, sampledKinds, startSqlServer } from "../../servers/sql-servers.js";
 import { installDriver } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { t } from "../../tap.js";
@@ -47,6 +50,30 @@ t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
   t.match(await type("export", settings.AYES_URL), exported);
   t.match(await type("export"), exported, "also from the place that the settings name");
 });
+
+for (const kind of sampledKinds("MariaDB")) {
+  t.test(
+    `a command that ends during the clean-up of jobs warns of nothing in ${kind}`,
+    { skip: SKIP[kind] },
+    async (t) => {
+      const { url } = await (await startSqlServer(t, kind)).database();
+      const warnings: string[] = [];
+      const collect = ({ message }: Error) => warnings.push(message);
+      process.on("warning", collect);
+      t.teardown(() => void process.off("warning", collect));
+      for (let waitMs = 0; waitMs < 10; waitMs++) {
+        await withStore(url, async (store) => {
+          const mails = store.queue("mails");
+          await mails.send(null, { id: `mail-${waitMs}` });
+          t.ok(await mails.cancel(`mail-${waitMs}`));
+          await sleep(waitMs);
+        });
+      }
+      await sleep(0);
+      t.same(warnings, []);
+    },
+  );
+}
 
 t.test("a file of SQLite is opened by the driver of the project in this folder", async (t) => {
   const folder = temporaryFolder(t);
