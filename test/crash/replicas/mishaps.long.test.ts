@@ -124,8 +124,8 @@ async function play(t: Test, plan: Plan): Promise<void> {
   const [data, older] = [join(disk ?? temporaryFolder(t), "data"), temporaryFolder(t)];
   const told = await writeAndKill(data, older, plan);
   harm(data, older, plan);
-  // That is room for the nodes to start, but not for a repair.
-  const free = disk !== undefined && plan.isTight ? leaveFree(disk, 2 * MIB) : undefined;
+  // That is room for the nodes to start, but not for a repair, even if they give back the space of an unfinished transaction.
+  const free = disk !== undefined && plan.isTight ? leaveFree(disk, MIB) : undefined;
   const isReplaced = () => readdirSync(join(data, "nodes")).some((name) => /\.(damaged|replaced)-/.test(name));
   if (killAfterMs !== undefined) {
     const options = { killWhen: () => true, killDelay: () => sleep(killAfterMs), capturesStderr: true };
