@@ -122,3 +122,8 @@ t.test("an assertion that could not fail is refused", async (t) => {
   refused(() => t.throws(() => JSON.parse("{")), /needs a pattern/);
   refused(() => t.rejects(async () => JSON.parse("{"), "a message"), /needs a pattern/);
 });
+
+t.test("a program that a test starts prints its warnings", async (t) => {
+  const { stderr } = spawnSync(process.execPath, ["-e", "process.emitWarning('too late')"], { encoding: "utf8" });
+  t.match(stderr, /Warning: too late/);
+});
