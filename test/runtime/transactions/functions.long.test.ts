@@ -115,7 +115,7 @@ for (const [way, client] of sample(Object.entries({ embedded: cluster, linked: l
       runs += 1;
       const run = runs;
       await t.get(`${way}-seen`);
-      if (run === 1) await cluster.put(`${way}-seen`, 1);
+      if (run === 1) await meanwhile(() => cluster.put(`${way}-seen`, 1));
       t.put(`${way}-after`, run);
       t.afterCommit(async () => done.push(run, (await client.get(`${way}-after`)).value));
       t.afterCommit(async () => done.push((await client.transaction((t) => t.add(`${way}-mails`, 1))).outcome));
