@@ -12,6 +12,7 @@ import { type Test, t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
 
 const folder = temporaryFolder(t);
+installDriver(folder);
 const MANY = Array.from({ length: 1200 }, (_, n) => n);
 
 async function exportAfter(name: string, fill: (app: ReturningStore) => Promise<unknown>): Promise<string> {
@@ -90,7 +91,6 @@ t.test("an interrupted import is finished, although some of its jobs have run", 
 
 t.test("a job table gets each job once, and a cancellation frees an imported id", { skip: NO_SQLITE }, async (t) => {
   writeFileSync(`${folder}/old.jsonl`, exported);
-  installDriver(folder);
   const run = () => runAyes(folder, ["import", "old.jsonl", "--url", `sqlite:${folder}/app.db`]);
   t.match(await run(), { code: 0 });
   await using app = (await join({ db: sqlite(() => openSqlite(`${folder}/app.db`)) })) as ReturningStore;
@@ -99,4 +99,23 @@ t.test("a job table gets each job once, and a cancellation frees an imported id"
   t.same(await ran(app), ["January", "corrected"]);
   t.match(await run(), { code: 0 });
   t.same(await ran(app), []);
+});
+
+t.test("in a job table, an id still names its newest job", { skip: NO_SQLITE }, async (t) => {
+  const text = await exportAfter("reused", async (app) => {
+    const mails = app.queue("mails");
+    for (const id of ["cancelled", "done"]) await mails.send("older", { id });
+    await mails.drain(() => undefined);
+    for (const id of ["cancelled", "done"]) await mails.send("newer", { id, replace: true });
+    await mails.cancel("cancelled");
+    await mails.drain(() => undefined);
+  });
+  writeFileSync(`${folder}/reused.jsonl`, text);
+  t.match(await runAyes(folder, ["import", "reused.jsonl", "--url", "sqlite:reused.db"]), { code: 0 });
+  await using app = await join({ db: sqlite(() => openSqlite(`${folder}/reused.db`)) });
+  const mails = app.queue("mails");
+  for (const id of ["cancelled", "done"]) t.match(await mails.get(id), { state: id, data: "newer" });
+  t.match(await mails.counts(), { done: 3, cancelled: 1 }, "the older jobs are kept");
+  for (const id of ["cancelled", "done"]) await mails.send(`after ${id}`, { id });
+  t.same(await ran(app), ["after cancelled"], "only the cancellation has freed its id");
 });

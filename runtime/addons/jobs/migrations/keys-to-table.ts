@@ -239,7 +239,8 @@ async function takeFinished(
   const record = await finishedRecord(t, queue, found);
   if (!record) return [];
   const { value: entry } = await t.get<IndexEntry>(index);
-  const isSuperseded = entry !== undefined && !("serial" in entry && entry.serial === serial);
+  // Without an entry, an id finds only the record whose serial it is. A newer job has taken its own entry along when it moved.
+  const isSuperseded = entry === undefined ? serial !== finished.id : !("serial" in entry && entry.serial === serial);
   applyWrites(
     t,
     forgettingWrites(queue, found).filter(({ key }) => !isSuperseded || key !== index),
