@@ -65,7 +65,7 @@ function makeExact(t: Test): void {
 makeExact(root);
 // Tests at every depth inherit this hook.
 root.beforeEach(makeExact);
-// On Node 26, tap adds `--no-warnings` there, which would hide the warnings of every program that a test starts.
+// On Node 26, tap adds `--no-warnings` to this variable, which would hide the warnings of every program that a test starts.
 delete process.env.NODE_OPTIONS;
 
 export const t: Test = root;

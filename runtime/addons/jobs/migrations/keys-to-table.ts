@@ -239,7 +239,7 @@ async function takeFinished(
   const record = await finishedRecord(t, queue, found);
   if (!record) return [];
   const { value: entry } = await t.get<IndexEntry>(index);
-  // Without an entry, an id finds only the record whose serial it is. A newer job has taken its own entry along when it moved.
+  // The entry is missing if a newer job with this id has moved already, or if this job needs none because its serial is its id.
   const isSuperseded = entry === undefined ? serial !== finished.id : !("serial" in entry && entry.serial === serial);
   applyWrites(
     t,
