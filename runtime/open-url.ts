@@ -18,7 +18,7 @@ import { isEtcd } from "./network/etcd/address.js";
 import { reasonIn } from "./participants/error-causes.js";
 import { unavailable } from "./participants/error-labels.js";
 import { ClusterStore } from "./transactions/cluster-store.js";
-import { EngineStore } from "./transactions/store.js";
+import { EngineStore, type StoreOptions } from "./transactions/store.js";
 
 const SURVEY_MS = 5000;
 
@@ -128,7 +128,6 @@ export async function openAsCluster(url: string, options: UrlOptions): Promise<U
   const calls: SomeCalls = {
     snapshot: async (...args: Parameters<ReturningCluster["snapshot"]>) => (await existing()).snapshot(...args),
     keys: async (prefix?: Key, limit?: number) => (await existing()).keys(prefix, limit),
-    transact: (...args: Parameters<ReturningCluster["transact"]>) => store.transact(...args),
     changes: async (...args: Parameters<ReturningCluster["changes"]>) => (await existing()).changes(...args),
     outcome: async (txn: string) => (await existing()).outcome(txn),
     ...store.traffic,
@@ -147,7 +146,8 @@ export async function openAsCluster(url: string, options: UrlOptions): Promise<U
     const detail = `a backup is not available with ${isEtcd(url) ? "etcd" : "a database"}, only with a cluster`;
     yield await Promise.reject(new AyesError("invalid", detail, { next }));
   }
-  const cluster = new ClusterStore(partialEngine(calls, refuse, { backup, close: () => store.close() }));
+  const forward: StoreOptions["forward"] = (write) => store.writer.write(write);
+  const cluster = new ClusterStore(partialEngine(calls, refuse, { backup, close: () => store.close() }), { forward });
   // `forget` releases jobs, and only the inner store knows whether the database has the tables for that.
   return Object.assign(cluster, { doubt: store.doubt, isEtcd: isEtcd(url), probe });
 }

@@ -5,6 +5,8 @@
 
 import { setMaxListeners } from "node:events";
 import { PATIENCE_MS, poll, until } from "../cli/terminal/polling.js";
+import { DEFAULT_DEADLINE_MS } from "../runtime/api/limits.js";
+import { Deadline } from "../runtime/async/deadline.js";
 import { handled, type Method } from "../runtime/async/handled-promises.js";
 import { outsideScope } from "../runtime/async/nesting.js";
 import type {
@@ -18,6 +20,8 @@ import type {
 } from "../runtime/client.js";
 import * as product from "../runtime/client.js";
 import type { ServeOptions, Serving } from "../runtime/server/http/server.js";
+import { writerOf } from "../runtime/transactions/store.js";
+import type { Write } from "../runtime/transactions/writes/write.js";
 
 /** The options that the fixture adds. It is longer than the limit of `until`, so that a hanging test says what it waited for. */
 export const GENEROUS = { deadlineMs: 2 * PATIENCE_MS };
@@ -202,10 +206,20 @@ function generousStore(store: ReturningCluster): object {
   repeatUnanswered(store);
   extendDeadlines(store, OF_STORE);
   extendDeadlines(store.files, OF_FILES);
+  extendServedDeadlines(store);
   wrap(store, "collection", (call, args) => extendDeadlines(call(...args) as object, OF_COLLECTION));
   wrap(store, "work", (call, [queue, handler, ...rest]) => call(queue, generousHandler(handler), ...rest));
   wrap(store, "queue", (call, args) => generousQueue(call(...args) as object));
   return store;
+}
+
+/** A server hands its writes to the writer of the store, with their sender. An earlier release has no writer. */
+function extendServedDeadlines(store: ReturningCluster): void {
+  wrap(writerOf(store) ?? {}, "write", (call, [write, ...rest]) => {
+    const { sender, deadline } = write as Write;
+    if (sender === undefined || deadline.withinMs !== DEFAULT_DEADLINE_MS) return call(write, ...rest);
+    return call({ ...(write as Write), deadline: new Deadline(GENEROUS.deadlineMs) }, ...rest);
+  });
 }
 
 function repeatUnanswered(store: object): object {

@@ -9,6 +9,7 @@ import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { VOTE_NO } from "../../runtime/api/cluster/crash-points.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { Supervisor } from "../../runtime/nodes/supervisor/supervisor.js";
+import { checkTransaction } from "../../runtime/validation/transactions.js";
 import { CLIENT, type PlayedTrace } from "../diagram/causality.js";
 import { isAmong } from "../diagram/shows/links.js";
 import type { Recorded } from "../diagram/shows/playground-show.js";
@@ -113,13 +114,13 @@ export class Playground {
     });
     const cluster = new ClusterStore(engine);
     try {
-      const { supervisor, runner } = engine.forPlayground;
+      const { supervisor } = engine.forPlayground;
       const [txns, nodes] = [writes.map(({ id }) => id), (await cluster.status()).nodes.map(({ id }) => id)];
       const playground = new Playground(cluster, supervisor, protocol, new PlaygroundRecorder(txns, nodes));
       await cluster.step({});
       for (const { id, key, value } of writes) {
         if (protocol === "counted") {
-          const { operations, checks } = runner.check([{ op: "put", key, value }], {});
+          const { operations, checks } = checkTransaction([{ op: "put", key, value }]);
           const request = { txn: id, operations, checks, deadlineMs: VOTE_TIMEOUT_MS };
           playground.#client = new PlaygroundClient(request, supervisor, playground.#recorder);
           await playground.#client.begin();

@@ -82,9 +82,10 @@ export class Deadline {
   readonly endsAt: number;
   readonly withinMs: number;
 
-  constructor(withinMs: number, clock: { now(): number } = performance) {
+  /** `leftMs` is less than `withinMs` for a deadline that has begun earlier, or on another clock. */
+  constructor(withinMs: number, clock: { now(): number } = performance, leftMs: number = withinMs) {
     this.#clock = clock;
-    this.endsAt = clock.now() + withinMs;
+    this.endsAt = clock.now() + leftMs;
     this.withinMs = withinMs;
   }
 

@@ -6,7 +6,8 @@ import { type Deferred, deferred } from "./deferred.js";
 /** Writes that take their turn together. `ahead` resolves when the writes in front of them have left. */
 type Group = {
   key: string;
-  isShared: boolean;
+  /** Undefined for a write that needs the key alone. */
+  kind: string | undefined;
   size: number;
   ahead: Promise<unknown> | undefined;
   /** Exists only once a later write waits for this group, because most writes have their key to themselves. */
@@ -26,9 +27,9 @@ export class KeyedQueue {
   readonly #last = new PassingMap<string, Group>();
   #count = 0;
 
-  /** Writes that share a key wait only for the writes that need that key alone. No key may be given twice. */
-  enter(alone: readonly string[], shared: readonly string[]): Place {
-    const groups = [...alone.map((key) => this.#join(key, false)), ...shared.map((key) => this.#join(key, true))];
+  /** Writes of the same `kind` that share a key do not wait for each other. No key may be given twice. */
+  enter(alone: readonly string[], shared: readonly string[], kind = "shared"): Place {
+    const groups = [...alone.map((key) => this.#join(key, undefined)), ...shared.map((key) => this.#join(key, kind))];
     const awaited = groups.map(({ ahead }) => ahead).filter((ahead) => ahead !== undefined);
     const leave = (): void => {
       for (const group of groups.splice(0)) {
@@ -60,13 +61,13 @@ export class KeyedQueue {
     return this.#last.keys();
   }
 
-  #join(key: string, isShared: boolean): Group {
+  #join(key: string, kind: string | undefined): Group {
     const last = this.#last.get(key);
-    if (isShared && last?.isShared && last.size > 0) {
+    if (kind !== undefined && last?.kind === kind && last.size > 0) {
       last.size += 1;
       return last;
     }
-    const group: Group = { key, isShared, size: 1, ahead: last && whenLeft(last), ended: undefined };
+    const group: Group = { key, kind, size: 1, ahead: last && whenLeft(last), ended: undefined };
     this.#last.set(key, group);
     return group;
   }

@@ -3,7 +3,7 @@
 import type { ProtocolName } from "../../actors/transaction.js";
 import type { Folders } from "../api/folders.js";
 import type { Log } from "../api/log.js";
-import type { Operation, Result, TransactOptions } from "../api/operations.js";
+import type { Result } from "../api/operations.js";
 import type { ReadAnswer } from "../encoding/results.js";
 import type { Capabilities } from "../engines/engine.js";
 import type { KnownPromises } from "../participants/recovery/in-doubt-list.js";
@@ -38,5 +38,5 @@ export type FolderServiceOptions = RowGround & {
   cluster: string;
   log: Log | undefined;
   freshId(protocol: ProtocolName | undefined): string;
-  check(operations: readonly Operation[], options: TransactOptions | undefined): CheckedTransaction;
+  complete(transaction: CheckedTransaction): CheckedTransaction;
 };

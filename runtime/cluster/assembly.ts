@@ -349,7 +349,7 @@ export class Assembly {
       ask: (question) => this.#reads.read(question),
       run: (transaction) => this.#whole.run(transaction),
       freshId: (protocol) => this.runner.freshId(protocol),
-      check: (operations, options) => this.runner.check(operations, options),
+      complete: (transaction) => this.runner.complete(transaction),
     });
   }
 

@@ -3,18 +3,18 @@
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import type { Doubts } from "../api/in-doubt.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../api/limits.js";
-import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../api/operations.js";
+import type { Key, OutcomeAnswer, Result } from "../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../api/watches.js";
 import { isTraced } from "../diagnostics/tracing.js";
-import { lacksOnlyCoordinator, refuse, resultOfEarlier } from "../encoding/results.js";
+import { lacksOnlyCoordinator, refuse, resultOfEarlier, underFreshId } from "../encoding/results.js";
 import type { ClusterAdmin, ClusterEngine } from "../engines/engine.js";
 import { outcomeWithSends, whileSending } from "../engines/first-sends.js";
 import { withRecords } from "../engines/idempotency.js";
 import { compareWithCommit } from "../engines/released-content.js";
-import { isBeingRepaired, Retries } from "../engines/retries.js";
+import { isBeingRepaired, staysDown } from "../engines/retries.js";
 import type { ContentOf } from "../validation/file-operations.js";
-import { checkId } from "../validation/transactions.js";
+import { type CheckedTransaction, checkId } from "../validation/transactions.js";
 import { adminOf } from "./admin.js";
 import { Assembly } from "./assembly.js";
 import { pausesMs } from "./machines/options.js";
@@ -32,11 +32,6 @@ export class EmbeddedEngine implements ClusterEngine {
   readonly protocol: ClusterEngine["protocol"];
   readonly #parts: Parts;
   readonly #inner: Assembly;
-  readonly #retries = new Retries(async (node) => {
-    // In an up-set the next transaction goes without that node.
-    if (this.#parts.shape.membership === "up-set" || isBeingRepaired(node, this.#inner.repairs.tasks)) return undefined;
-    return this.#inner.supervisor.children().find(({ spec }) => spec.self === node)?.state;
-  });
   #closed: Promise<void> | undefined;
 
   constructor(parts: Parts) {
@@ -45,7 +40,8 @@ export class EmbeddedEngine implements ClusterEngine {
     this.#inner = new Assembly(parts, {
       checkOpen: () => void this.#opened,
       checkTried: () => void this.#withChaos,
-      run: async (transaction) => this.#run(transaction),
+      run: async (transaction) =>
+        transaction.id === undefined ? underFreshId(() => this.#run(transaction)) : this.#run(transaction),
     });
     const { files, folders, constraints, turns, doubt } = this.#inner;
     this.doubt = doubt;
@@ -59,6 +55,7 @@ export class EmbeddedEngine implements ClusterEngine {
       listKeys: (...args) => this.#inner.sharing.keys(...args),
       // The span of a commit belongs to the trace of one caller.
       maxBatchEntries: () => (this.#inner.takesBatches() && !isTraced() ? LIMITS.lightOperations : 0),
+      outlookOf: async ({ why }) => (this.#staysDown(why.node ?? "") ? "stays-down" : undefined),
       commitDelayMs: pausesMs("3pc", parts.distance),
     };
   }
@@ -83,11 +80,21 @@ export class EmbeddedEngine implements ClusterEngine {
     return this.#inner.metrics.timeRead(() => this.#inner.sharing.count(prefix, options));
   }
 
-  transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
-    const run = () => this.#retries.run((how) => this.#transact(operations, how), options);
-    return options?.id === undefined
-      ? run()
-      : whileSending(options.id, run).then((result) => this.#unlessForced(result));
+  commit(transaction: CheckedTransaction): Promise<Result> {
+    const run = async (contentOf?: ContentOf) => await this.#run(this.#inner.runner.complete(transaction, contentOf));
+    const { id } = transaction;
+    if (id === undefined) return run();
+    const withoutContent = async (error: unknown): Promise<Result> => {
+      if (asAyesError(error).code !== "no-content") throw error;
+      return resultOfEarlier(await this.#outcome(id), () => compareWithCommit(this, id, transaction, run), error);
+    };
+    return whileSending(id, () => run().catch(withoutContent)).then((result) => this.#unlessForced(result));
+  }
+
+  /** Among in-sync replicas, the next attempt goes without that node. */
+  #staysDown(node: string): boolean {
+    if (this.#parts.shape.membership === "up-set" || isBeingRepaired(node, this.#inner.repairs.tasks)) return false;
+    return staysDown(this.#inner.supervisor.children().find(({ spec }) => spec.self === node)?.state);
   }
 
   /** An abort does not prove that nothing was written if an operator has forced a participant to commit. */
@@ -101,16 +108,6 @@ export class EmbeddedEngine implements ClusterEngine {
     const forced = code === "abandoned" || code === "repeated" ? await this.#inner.doubt.forcedOn(txn) : [];
     if (!contradicted(forced, "aborted")) return undefined;
     return { code, detail: heuristicsText(forced, "aborted"), next: "do not repeat the write before that check" };
-  }
-
-  #transact(operations: readonly Operation[], options: TransactOptions | undefined): Promise<Result> {
-    const run = async (contentOf?: ContentOf) => this.#run(this.#inner.runner.check(operations, options, contentOf));
-    const id = options?.id;
-    if (id === undefined) return run();
-    return run().catch(async (error: unknown) => {
-      if (asAyesError(error).code !== "no-content") throw error;
-      return resultOfEarlier(await this.#outcome(id), () => compareWithCommit(this, id, operations, run), error);
-    });
   }
 
   changes(query?: ChangesQuery): Promise<ChangesPage> {
@@ -145,8 +142,8 @@ export class EmbeddedEngine implements ClusterEngine {
     return this.#closed;
   }
 
-  /** The playground links its own client to the nodes, and gives them false failure reports. No `Cluster` exposes these parts. */
-  get forPlayground(): Pick<Assembly, "supervisor" | "runner"> {
+  /** The playground links its own client to the nodes, and gives them false failure reports. No `Cluster` exposes the supervisor. */
+  get forPlayground(): Pick<Assembly, "supervisor"> {
     return this.#withChaos;
   }
 

@@ -1,20 +1,20 @@
-/** Runs the transactions of clients and of the cluster itself: checks each one, gives it an id and a deadline, and passes it to `write-gate.ts`. */
+/** Runs the transactions of clients and of the cluster itself: gives each one an id, and passes it to `write-gate.ts`. */
 
 import { mayExpire } from "../../actors/data/expiry.js";
 import type { Operation as CoreOperation, ProtocolName, TxnId } from "../../actors/transaction.js";
 import type { Shape } from "../api/cluster/shape.js";
 import { AyesError, type Why } from "../api/errors.js";
-import type { Operation, Result, TransactOptions } from "../api/operations.js";
+import type { Result } from "../api/operations.js";
 import { commitUnlessAborted } from "../async/abort-signals.js";
 import { Deadline } from "../async/deadline.js";
 import { isTraced } from "../diagnostics/tracing.js";
 import type { Tally } from "../diagnostics/transaction-counts.js";
 import { isUnused, newId, takeUnused } from "../encoding/ids.js";
-import { underFreshId } from "../encoding/results.js";
+import { ofFreshId } from "../encoding/results.js";
 import type { Distance } from "../nodes/hosts/distance.js";
 import type { Spans } from "../nodes/instrumentation/spans.js";
 import type { ContentOf } from "../validation/file-operations.js";
-import { type CheckedTransaction, checkTransaction } from "../validation/transactions.js";
+import { type CheckedTransaction, withContents } from "../validation/transactions.js";
 import type { Commits } from "./commit/commits.js";
 import type { StoreClaims } from "./commit/last-resource-decisions.js";
 import type { Write } from "./commit/write.js";
@@ -52,13 +52,12 @@ export class Runner {
     this.#options = options;
   }
 
-  /** Throws for bad input. */
-  check(
-    operations: readonly Operation[],
-    options: TransactOptions | undefined,
+  /** Adds what only the cluster knows: the staged contents, and the row of a decision. */
+  complete(
+    transaction: CheckedTransaction,
     contentOf: ContentOf = (staged) => this.#options.files.uploads.contentOf(staged),
   ): CheckedTransaction {
-    return withDecision(checkTransaction(operations, options, contentOf));
+    return withDecision(withContents(transaction, contentOf));
   }
 
   run(transaction: Runnable): Promise<Result> {
@@ -112,14 +111,13 @@ export class Runner {
     const deadline = this.#deadlineOf(asked);
     const expires = operations.some(mayExpire);
     const stamped = expires ? { ...asked, operations: expirer.stamp(operations) } : asked;
-    const sendAs = (txn: TxnId): Promise<Result> => {
-      const send = (): Promise<Result> => {
-        const isOwn = id === undefined || takeUnused(txn);
-        return this.#send(writeOf(stamped, shape, txn, isOwn, asksFor, deadline), asked.signal);
-      };
-      return commitUnlessAborted(asked, () => txn, send);
+    const txn = id ?? this.freshId(protocol);
+    const send = (): Promise<Result> => {
+      const isOwn = id === undefined || takeUnused(txn);
+      return this.#send(writeOf(stamped, shape, txn, isOwn, asksFor, deadline), asked.signal);
     };
-    const result = await (id === undefined ? underFreshId(() => sendAs(this.freshId(protocol))) : sendAs(id));
+    const sent = await commitUnlessAborted(asked, () => txn, send);
+    const result = id === undefined ? ofFreshId(sent) : sent;
     // Only now can the key be found. An unknown transaction may have committed.
     if (result.outcome !== "aborted" && expires) expirer.note(stamped.operations);
     return result;
@@ -128,7 +126,9 @@ export class Runner {
   /** The pauses that an operator has put between the phases extend the deadline. */
   #deadlineOf(transaction: Runnable): Deadline {
     const { shape, distance, router } = this.#options;
-    return new Deadline(transaction.deadlineMs + pausesMs(protocolOf(transaction, shape), distance), router.clock);
+    const { withinMs, deadlineMs } = transaction.deadline;
+    const extraMs = pausesMs(protocolOf(transaction, shape), distance);
+    return new Deadline(withinMs + extraMs, router.clock, deadlineMs + extraMs);
   }
 
   /** Commits, and counts the outcome for the metrics. A send goes on after its caller has cancelled it. */

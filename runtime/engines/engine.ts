@@ -12,18 +12,16 @@ import type { Key } from "../api/composite-keys.js";
 import { AyesError } from "../api/errors.js";
 import type { FileTraffic } from "../api/files.js";
 import type { Doubts } from "../api/in-doubt.js";
-import type { Check, Operation, OutcomeAnswer, Result, TransactOptions, Value } from "../api/operations.js";
+import type { Check, Operation, OutcomeAnswer, Result, Value } from "../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { ReturningStore } from "../api/store.js";
 import type { ChangesPage, ChangesQuery } from "../api/watches.js";
 import type { Branches } from "../participants/branches.js";
 import type { Coordinator } from "../participants/coordinator.js";
-import type { ContentOf } from "../validation/file-operations.js";
 import type { CheckedTransaction } from "../validation/transactions.js";
-import { checkTransaction } from "../validation/transactions.js";
 import type { JobCalls } from "./calls/table.js";
 
-/** Each method checks its arguments, and rejects with `closed` after `close()`. `Store` documents the guarantees. */
+/** Each method but `commit` checks its arguments, and each rejects with `closed` after `close()`. `Store` documents the guarantees. */
 export interface Engine {
   /** What messages call the engine, as in "attached folders are not available with etcd". */
   readonly name: string;
@@ -31,7 +29,8 @@ export interface Engine {
   readonly doubt: Doubts;
   /** `branches` belong to the transaction function that reads. An engine in a database reads through its open branch there. */
   snapshot(query: SnapshotQuery, options?: ReadOptions, branches?: Branches): Promise<Snapshot>;
-  transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result>;
+  /** Makes one attempt. `transactions/writes/` decides whether another one follows. */
+  commit(transaction: CheckedTransaction): Promise<Result>;
   changes(query?: ChangesQuery): Promise<ChangesPage>;
   outcome(txn: string): Promise<OutcomeAnswer>;
   close(): Promise<void>;
@@ -63,6 +62,10 @@ export type Capabilities = {
   requireFit?: (operations: readonly Operation[], checks: readonly Check[]) => void;
   /** How many operations and checks a batch of writes may have at present. Without it, the engine gets no batches. */
   maxBatchEntries?: () => number;
+  /** The least time that a write must have left to join a batch, if a locked key can hold up a batch for longer than usual. */
+  minBatchDeadlineMs?: () => number | undefined;
+  /** Says what becomes of the node that a failure names. Only an engine with this part has its writes retried during an outage. */
+  outlookOf?: (failed: Failed, transaction: CheckedTransaction) => Promise<NodeOutlook>;
   /** Whether the clocks of the writer and the reader decide when a key has expired, instead of one clock in the engine. */
   expiresByClientClocks?: boolean;
   /** Whether a reverse scan costs as much as reading its whole range. */
@@ -72,6 +75,11 @@ export type Capabilities = {
   /** How long the coordinator was told to wait between the phases, for demonstrations. */
   commitDelayMs?: number;
 };
+
+export type Failed = Exclude<Result, { outcome: "committed" }>;
+
+/** `avoided` is a coordinator that new ids do not use. A node that `stays-down` is needed, and does not come back by itself. */
+export type NodeOutlook = "avoided" | "stays-down" | undefined;
 
 /** The transfers of one transaction function. */
 export type FunctionFiles = {
@@ -103,18 +111,6 @@ export interface ClusterEngine extends Engine {
 /** The calls that inspect and operate a cluster. It is a plain object, so it can be copied with a spread. */
 export type ClusterAdmin = Pick<ReturningStore, "metrics"> &
   Omit<ReturningCluster, keyof ReturningStore | keyof Constraining<"return"> | OfEveryCluster | "traffic">;
-
-/** Checks a transaction for an engine without nodes, which has no commit protocol to choose. */
-export function checkWithoutProtocol(
-  { name }: Engine,
-  operations: readonly Operation[],
-  options: TransactOptions | undefined,
-  contentOf: ContentOf,
-): CheckedTransaction {
-  const checked = checkTransaction(operations, options, contentOf);
-  if (checked.protocol === undefined) return checked;
-  throw new AyesError("invalid", `the protocol option applies only to clusters, not to ${name}`);
-}
 
 /** Stands in for a capability that the engine lacks. Only an application without types can call it, and each call says why it fails. */
 export function missingCapability<Part extends object>(what: string, { name }: Engine): Part {

@@ -114,12 +114,12 @@ export class ArrivingSends {
   }
 
   /** VOTE7, VOTE8. Runs a send, unless it is a first send that has been overtaken. */
-  async receive(txn: TxnId, send: (isFirst: boolean) => Promise<Result>): Promise<Result> {
+  async receive(txn: TxnId, send: () => Promise<Result>): Promise<Result> {
     const arrival = sends.arrive(this.#name, txn);
-    if (arrival === "repeated") return send(false);
+    if (arrival === "repeated") return send();
     if (arrival === "late") throw new AyesError("gateway-lost", "a later request about this id has overtaken this one");
     try {
-      return await send(true);
+      return await send();
     } finally {
       sends.discard(txn);
     }

@@ -12,15 +12,15 @@ import { ServiceTime } from "../async/deadline.js";
 import { Bounded } from "../support/bounded-map.js";
 
 type Asked = Pick<Begin, "operations" | "checks">;
-/** When a key was lost first and last, and until when functions take turns there. */
-type Heat = { first: Millis; last: Millis; hotUntil: Millis };
+/** When a key was lost first and last, until when functions take turns there, and until when its writes join no batch. */
+type Heat = { first: Millis; last: Millis; hotUntil: Millis; aloneUntil: Millis };
 
 /** A loss is remembered for longer than a turn takes, and than a program pauses before it tries again. */
 const REMEMBERED_MS = 2000;
 const REMEMBERED_MOST = 10_000;
 /** Transactions that begin together lose a key once. It is contested if it is lost again later. */
 const BURST_MS = 50;
-const NEVER: Heat = { first: 0, last: Number.NEGATIVE_INFINITY, hotUntil: 0 };
+const NEVER: Heat = { first: 0, last: Number.NEGATIVE_INFINITY, hotUntil: 0, aloneUntil: 0 };
 
 const memories = new WeakMap<object, HotKeys>();
 
@@ -53,6 +53,16 @@ export class HotKeys {
 
   add(key: Key): void {
     this.#set(key, { hotUntil: this.#now() + REMEMBERED_MS });
+  }
+
+  /** For a key whose next write is likely to fail or to wait, and would take its batch with it. */
+  keepOutOfBatches(key: Key): void {
+    this.#set(key, { aloneUntil: this.#now() + REMEMBERED_MS });
+  }
+
+  isOutOfBatches(key: Key): boolean {
+    const { aloneUntil } = this.#heatOf(key);
+    return aloneUntil > 0 && aloneUntil > this.#now();
   }
 
   /** Cools a key at which a turn has met no rival: the next transaction need not take turns. */

@@ -6,7 +6,7 @@
  *   functions. The record also says which of the three calls has written it, and for which key.
  * - `transact` stores a fingerprint of its request: SQL in a hidden key, and etcd in the entry of its decision. A cluster needs no
  *   such record, because its ledger keeps outcomes by transaction id (`actors/outcomes/ledger.ts`).
- * - A request with the HTTP header `Idempotency-Key` stores one of these two hidden keys in every engine (`contention/keyed-writes.ts`).
+ * - A request with the HTTP header `Idempotency-Key` stores one of these two hidden keys in every engine (`writes/keyed-writes.ts`).
  */
 
 import { createHash } from "node:crypto";
@@ -33,16 +33,6 @@ export type HeaderKey = {
   /** Whether the checks follow from a read, so that a repetition has other ones. */
   ignoresChecks?: boolean;
 };
-
-/** The option that holds a `HeaderKey`. A symbol passes the checks of the options, and no client can send one. */
-export const FROM_HEADER = Symbol("Idempotency-Key");
-
-export function headerKeyIn(options: object | undefined): HeaderKey | undefined {
-  return (options as { [FROM_HEADER]?: HeaderKey } | undefined)?.[FROM_HEADER];
-}
-
-/** Marks the options of a write whose `id` Ayes may have generated, so that its caller needs no advice about that id. */
-export const GENERATED_ID = Symbol("generated id");
 
 /** A cluster and etcd answer every repetition of an aborted id with that abort, also when its cause has passed. */
 export function withIdAdvice<Answer extends Result | OutcomeAnswer>(result: Answer): Answer {

@@ -2,11 +2,11 @@
 
 import type { FileRow } from "../../actors/data/file.js";
 import type { Why } from "../api/errors.js";
-import type { StagedContent } from "../api/files.js";
-import type { Operation, Result } from "../api/operations.js";
+import type { Result } from "../api/operations.js";
 import type { Content } from "../encoding/file-contents.js";
 import { compact } from "../support/defined-properties.js";
-import { type ContentOf, checkCheckedPath, hasField } from "../validation/file-operations.js";
+import type { ContentOf } from "../validation/file-operations.js";
+import type { CheckedTransaction } from "../validation/transactions.js";
 import type { Engine } from "./engine.js";
 
 /** The reason of the outcome `unknown` for an id that has committed, but perhaps with another request. */
@@ -24,15 +24,13 @@ export const NOT_COMPARABLE = {
 export async function compareWithCommit(
   engine: Pick<Engine, "snapshot">,
   txn: string,
-  operations: readonly Operation[],
+  { staged: files = new Map() }: CheckedTransaction,
   resend: (contentOf: ContentOf) => Promise<Result>,
 ): Promise<Result> {
   const contents = new Map<string, Content>();
-  for (const operation of operations) {
-    if (!hasField(operation, "content")) continue;
-    const { staged, digest } = Object(operation.content) as Partial<StagedContent>;
-    if (staged === undefined || contents.has(staged)) continue;
-    const reading = engine.snapshot({ keys: [checkCheckedPath(operation.path, "path")] });
+  for (const [key, { staged, digest }] of files) {
+    if (contents.has(staged)) continue;
+    const reading = engine.snapshot({ keys: [key] });
     // An error would tell the caller that the transaction has not committed.
     const row = (await reading.catch(() => undefined))?.entries[0]?.value as FileRow | undefined;
     if (!row || row.digest !== digest) return { outcome: "unknown", txn, why: NOT_COMPARABLE };

@@ -1,118 +1,23 @@
-/** Which failures are worth another try, how long to wait before it, and how a transaction is sent again within its deadline. */
+/** Which failures are worth another try, and how long to wait before it. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { workText } from "../../actors/changes/work.js";
 import { isHiddenKey } from "../../actors/data/key-order.js";
 import type { Task } from "../api/cluster/repair.js";
 import type { NodeState } from "../api/cluster/status.js";
 import { AyesError, isTransient, reasonOf, type Why } from "../api/errors.js";
-import { DEFAULT_DEADLINE_MS } from "../api/limits.js";
-import type { Check, Key, Range, Result, TransactOptions } from "../api/operations.js";
+import type { Check, Key, Range } from "../api/operations.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
-import { Deadline } from "../async/deadline.js";
-import { Bounded } from "../support/bounded-map.js";
-import { NOT_COMPARABLE } from "./released-content.js";
 
-type Transact = (options?: TransactOptions) => Promise<Result>;
-
-/** Nodes in these states do not come back by themselves. */
-const GONE: readonly (NodeState | undefined)[] = ["held", "gave-up", "stopped"];
-/** Ended transactions to remember: a conflict with one of them is over. */
-const ENDED_MOST = 1000;
+/** Whether a node in this state does not come back by itself. */
+export function staysDown(state: NodeState | undefined): boolean {
+  return state === "held" || state === "gave-up" || state === "stopped";
+}
 
 /** Whether one of these tasks gives the node new storage, and then starts it. */
 export function isBeingRepaired(node: string, tasks: readonly Task[] = []): boolean {
   return tasks.some(
     ({ what }) => what === workText({ kind: "repair", node }) || what === workText({ kind: "replace", node }),
   );
-}
-
-export class Retries {
-  readonly #stateOf: (node: string) => Promise<NodeState | undefined>;
-  /** When the latest transactions ended, by id. */
-  readonly #ended = new Bounded<number>(ENDED_MOST);
-
-  /** `stateOf` gives no state for a node that the next try does not need, or that is being repaired. */
-  constructor(stateOf: (node: string) => Promise<NodeState | undefined>) {
-    this.#stateOf = stateOf;
-  }
-
-  /**
-   * Sends an aborted transaction again under a new id, unless the caller has chosen one, since an id always gets the
-   * same answer. One whose outcome is unknown keeps its id, so that it is never done twice.
-   */
-  run(send: Transact, options?: TransactOptions): Promise<Result> {
-    let beganAt = 0;
-    const noted: Transact = async (how) => {
-      beganAt = performance.now();
-      const result = await send(how);
-      if (result.outcome !== "unknown") this.#ended.set(result.txn, performance.now());
-      return result;
-    };
-    const { id, retry = true } = options ?? {};
-    return persist(noted, options, async ({ outcome, txn, why }) => {
-      if (!retry || (outcome === "aborted" && id !== undefined) || !(await this.#mayPass(why, beganAt)))
-        return undefined;
-      return outcome === "unknown" ? { id: txn } : {};
-    });
-  }
-
-  /** Whether another try may succeed: also after a conflict with a transaction that had ended before this try began. */
-  async #mayPass(why: Why, beganAt: number): Promise<boolean> {
-    const { code, node, winner } = why;
-    switch (code) {
-      // The next try has a new id, and a replica that was unavailable gets the bytes before it.
-      case "no-content":
-      case "repeated":
-        return true;
-      case "conflict":
-        // A replica names no winner if a key has expired while the transaction was under way.
-        if (winner === undefined && node !== undefined) return true;
-        return (this.#ended.get(winner ?? "") ?? Number.POSITIVE_INFINITY) <= beganAt;
-      default:
-        if (code === "unavailable" && node !== undefined && GONE.includes(await this.#stateOf(node))) return false;
-        return isTransient(why, "moment");
-    }
-  }
-}
-
-/**
- * Sends a transaction until it has committed, its time is up, or `nameAfter` gives nothing for another try: the id, or none for a new
- * one.
- */
-export async function persist(
-  send: Transact,
-  options: TransactOptions | undefined,
-  nameAfter: (failed: Exclude<Result, { outcome: "committed" }>) => Promise<{ id?: string } | undefined>,
-): Promise<Result> {
-  const deadline = new Deadline(options?.deadlineMs ?? DEFAULT_DEADLINE_MS);
-  let result = await send(options);
-  for (let tries = 1; result.outcome !== "committed" && !options?.signal?.aborted; tries += 1) {
-    if (result.why.detail === NOT_COMPARABLE.detail) return ownCommitOr(result, options);
-    const pause = retryBackoffMs(tries);
-    // `nameAfter` may ask the server, which is wasted if no time is left for a retry.
-    const name = pause < deadline.patienceMs() && (await nameAfter(result));
-    if (!name || pause >= deadline.patienceMs()) return result;
-    await sleep(pause);
-    try {
-      result = await send({ ...options, ...name, deadlineMs: deadline.deadlineMs });
-    } catch (error) {
-      // It could not be sent again, which changes nothing of what is known.
-      if (codeOf(error) === "closed") return result;
-    }
-  }
-  return result;
-}
-
-/** Throws an error that is not from Ayes. */
-function codeOf(error: unknown): Why["code"] {
-  if (error instanceof AyesError) return error.code;
-  throw error;
-}
-
-/** The id has committed. If it was generated for this call, no other request can have used it. */
-function ownCommitOr(unknown: Result, options: TransactOptions | undefined): Result {
-  return options?.id === undefined ? { outcome: "committed", txn: unknown.txn } : unknown;
 }
 
 /** Why a failed read voids the attempt, which may be run again; undefined when it fails the whole function. */

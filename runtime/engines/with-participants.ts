@@ -31,7 +31,7 @@ export async function withParticipants(cluster: ClusterEngine, options: Particip
       forget: (...args) => doubt.forget(...args),
     },
     snapshot: (query, how) => cluster.snapshot(query, how),
-    transact: (operations, how) => cluster.transact(operations, how),
+    commit: (transaction) => cluster.commit(transaction),
     changes: (query) => cluster.changes(query),
     async outcome(txn) {
       const answer = await cluster.outcome(txn);

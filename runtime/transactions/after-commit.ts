@@ -1,9 +1,17 @@
 /** Work that a transaction function leaves for after its commit. It cannot undo that, so its failure is a warning. */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { AyesError } from "../api/errors.js";
 import { warn } from "../diagnostics/warnings.js";
 import { describe } from "../support/json-shape.js";
 import { reportOf } from "../support/thrown-values.js";
+
+const callbacks = new AsyncLocalStorage<true>();
+
+/** Whether the current code belongs to a callback of `t.afterCommit`. */
+export function isAfterCommit(): boolean {
+  return callbacks.getStore() === true;
+}
 
 export class AfterCommit {
   readonly #all: (() => unknown)[] = [];
@@ -24,7 +32,7 @@ export class AfterCommit {
   async #run(): Promise<void> {
     for (const work of this.#all) {
       try {
-        await work();
+        await callbacks.run(true, work);
       } catch (error) {
         const says = "the transaction committed, but its afterCommit callback failed";
         warn("AYES_AFTER_COMMIT", `${says}: ${reportOf(error)}`);

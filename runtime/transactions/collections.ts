@@ -26,11 +26,11 @@ import { checkCollectionClear } from "../validation/deletions.js";
 import { requireOptions } from "../validation/options.js";
 import { type Clearing, clear, clearIn } from "./clear.js";
 import { type Change, encodedIfValid, Layout } from "./collection-layout.js";
-import { refusedForMemory } from "./contention/write-order.js";
 import { PendingCalls } from "./pending-calls.js";
 import { entriesOf, widerScan } from "./scans.js";
 import { isBudgetUsedUp, withinBudget } from "./write-budget.js";
 import { putUpdated } from "./write-set.js";
+import { refusedForMemory } from "./writes/write.js";
 
 /** Calls of the cluster that a collection uses. */
 type Ground = Pick<ReturningCluster, "get" | "put" | "del" | "scan" | "watch">;

@@ -1,19 +1,25 @@
 /** Commits an attempt of a transaction function: chooses the commit path by what the function has enlisted. */
 
+import { isWithin } from "../../actors/data/key-order.js";
 import type { FolderPart } from "../addons/folders/capabilities.js";
 import { commitWithFolders } from "../addons/folders/folders-only.js";
 import type { JobCapabilities } from "../addons/jobs/capabilities.js";
-import type { Operation, Result } from "../api/operations.js";
+import type { Why } from "../api/errors.js";
+import type { Operation, Range, Result } from "../api/operations.js";
+import { Deadline } from "../async/deadline.js";
+import { coreRange } from "../encoding/user-keys.js";
 import { commitDecidedForCluster } from "../engines/commit/database-decides-for-cluster.js";
 import { commitDecidedByEngine } from "../engines/commit/engine-decides.js";
 import type { AttemptKeys } from "../engines/commit/engine-part.js";
-import type { Engine } from "../engines/engine.js";
-import { persist } from "../engines/retries.js";
+import { isAbout } from "../engines/retries.js";
 import type { Ended } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";
+import { checkTransaction } from "../validation/transactions.js";
 import type { Attempt } from "./attempt.js";
+import { keysIn } from "./contention/turn-taking.js";
 import type { Enlisted } from "./enlisted.js";
 import type { Shared } from "./retry-loop.js";
+import type { Write } from "./writes/write.js";
 
 export class AttemptCommit {
   readonly #attempt: Attempt;
@@ -43,7 +49,7 @@ export class AttemptCommit {
   }
 
   async #commit(all: Enlisted["branches"], folders?: FolderPart): Promise<Ended> {
-    const { engine, deadline } = this.#shared;
+    const { engine, writer, deadline } = this.#shared;
     const { operations, options } = this;
     const branches = all?.isUsed ? all : undefined;
     const commitAlone = () => this.#commitAlone(folders);
@@ -58,7 +64,7 @@ export class AttemptCommit {
       operations,
       options,
       folders: folders?.voters ?? [],
-      send: folders?.send ?? ((...args) => engine.transact(...args)),
+      send: folders?.send ?? ((transaction) => writer.write(transaction)),
       leftMs: () => deadline.restMs,
       commitAlone,
       onCommit: (result) => this.#passTurn(result),
@@ -69,24 +75,18 @@ export class AttemptCommit {
 
   async #commitAlone(folders: FolderPart | undefined): Promise<Ended> {
     if (!folders && this.#attempt.onlyReads) return { outcome: "committed" };
-    const { engine, turns, patienceMs } = this.#shared;
-    const transact = () => this.#send((...args) => engine.transact(...args));
-    // Folders have prepared under one transaction id, so their commit cannot be retried under another one.
-    const sending = folders ? this.#send(folders.send) : turns.send(transact, this.options.checks, patienceMs);
-    const result = await sending;
+    const { writer, turns, deadline, settings } = this.#shared;
+    const write: Write = checkTransaction(this.operations, { ...this.options, signal: settings.signal });
+    write.deadline = new Deadline(settings.deadlineMs, performance, deadline.restMs);
+    write.ofFunction = { turns, hasRead: (why) => this.#hasRead(why), commit: folders?.send };
+    const result = await writer.write(write);
     if (result.outcome === "committed") this.#passTurn(result);
     return result;
   }
 
-  /** If the response is lost, the transaction is sent again under the same id, so that it commits at most once. */
-  #send(transact: Engine["transact"]): Promise<Result> {
-    const { deadline, settings } = this.#shared;
-    const options = { ...this.options, ...compact({ signal: settings.signal }), deadlineMs: deadline.restMs };
-    return persist(
-      (how) => transact(this.operations, how),
-      options,
-      async ({ outcome, txn }) => (outcome === "unknown" ? { id: txn } : undefined),
-    );
+  #hasRead(why: Why): boolean {
+    const isInRange = (range: Range): boolean => keysIn(why).some((key) => isWithin(key, coreRange(range)));
+    return this.options.checks.some((check) => isAbout(check, why) || ("range" in check && isInRange(check.range)));
   }
 
   /** Lets the next function in the queue for a contended key run, with the value that this one has written. */

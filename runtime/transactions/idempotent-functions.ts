@@ -6,7 +6,7 @@ import { LIMITS } from "../api/limits.js";
 import type { ReadResult } from "../api/reads.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { madeAt } from "../encoding/ids.js";
-import { type FunctionCall, functionRecord, headerKeyIn, idReused, RETENTION_MS } from "../engines/idempotency.js";
+import { type FunctionCall, functionRecord, idReused, RETENTION_MS } from "../engines/idempotency.js";
 import { describe } from "../support/json-shape.js";
 import { requireRecord } from "../validation/options.js";
 import { checkId } from "../validation/transactions.js";
@@ -25,15 +25,16 @@ export class Answers {
 
   /**
    * Runs a function, unless one with this id has committed. Calls with one id wait for each other. Throws `id-reused` if another kind of call,
-   * or a call for another key, has used the id.
+   * or a call for another key, has used the id. An id that comes from a header does not expire by the time in it.
    */
   run<T>(
     run: Run,
     work: Work<T>,
     options?: FunctionOptions,
     callOf: () => FunctionCall = () => ({ call: 0 }),
+    isOfHeader = false,
   ): Promise<FunctionResult<T>> {
-    return options === undefined ? run(work, {}) : this.#run(run, work, options, callOf);
+    return options === undefined ? run(work, {}) : this.#run(run, work, options, callOf, isOfHeader);
   }
 
   async #run<T>(
@@ -41,6 +42,7 @@ export class Answers {
     work: Work<T>,
     options: FunctionOptions,
     callOf: () => FunctionCall,
+    isOfHeader: boolean,
   ): Promise<FunctionResult<T>> {
     requireRecord("transaction or update", options);
     const { id: asked, keepMs, ...rest } = Object(options) as FunctionOptions;
@@ -56,7 +58,7 @@ export class Answers {
     const earlier = this.#running.get(id);
     const ending = (async () => {
       await earlier?.catch(() => undefined);
-      return once(run, work, { ...rest, id, keepMs: checkKeep(keepMs), call });
+      return once(run, work, { ...rest, id, keepMs: checkKeep(keepMs), call, isOfHeader });
     })();
     this.#running.set(id, ending);
     try {
@@ -67,16 +69,16 @@ export class Answers {
   }
 }
 
-type Named = FunctionOptions & { id: string; keepMs: number; call: FunctionCall };
+type Named = FunctionOptions & { id: string; keepMs: number; call: FunctionCall; isOfHeader: boolean };
 
-async function once<T>(run: Run, work: Work<T>, { id, keepMs, call, ...options }: Named) {
+async function once<T>(run: Run, work: Work<T>, { id, keepMs, call, isOfHeader, ...options }: Named) {
   const key = functionRecord.keyOf(id);
   const ended = await run<Found<T>>(async (t) => {
     const earlier = await t.get(key);
     if (earlier.value instanceof Uint8Array)
       return { earlier, called: (await t.get(functionRecord.callKeyOf(id))).value ?? {} };
     if (earlier.value !== undefined) return { earlier, called: earlier.value };
-    if (!headerKeyIn(options) && Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
+    if (!isOfHeader && Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
     const record = functionRecord.encode(await settledResult(t, work), call);
     const expiry = { ttlMs: keepMs + MARGIN_MS };
     t.put(key, record, expiry);

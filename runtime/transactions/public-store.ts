@@ -53,6 +53,9 @@ const OF_COLLECTION: Commits<Collection<unknown>, "update" | "clear"> = {
 const OF_QUEUE = { send: false, trySend: false, sendMany: false, schedule: false, unschedule: false };
 const OF_FILES: Commits<Files> = { write: true, delete: true, copy: true, rename: true };
 const OF_FOLDERS: Commits<Folders> = { undo: true };
+/** The other writes for which `close` waits. */
+const WRITES_OF_QUEUE = ["notify", "cancel", "retry", "remove", "pause", "resume"];
+const WRITES_OF_UPLOADS = ["write", "reserve", "keep", "delete", "replace", "discard"];
 
 /** Writes encode their values at the call, a `Source` takes over the content of a file, and a schema is no data. */
 const UNCOPIED = {
@@ -91,16 +94,11 @@ export function publicStore<Options extends { aborts?: Aborts | undefined }>(
 }
 
 function storeView(store: EngineStore, aborts: Aborts): object {
-  const commits = (handle: string, part: object, names: Record<string, boolean>): Methods => {
-    const methods = Object.entries(names).map(([name, commitsAlone]): [string, Method] => [
-      name,
-      (...asked) =>
-        commitsAlone && enclosingAttempt(store)
-          ? Promise.reject(outerWriteRefusal(`${handle}.${name}`))
-          : reported(Reflect.apply((part as Methods)[name] as Method, part, asked) as Promise<Ended>, aborts),
-    ]);
-    return Object.fromEntries(methods);
-  };
+  const { openCalls } = store;
+  const viewOf = <Part extends object>(handle: string, part: Part, wrappers?: Methods, uncopied?: Uncopied): Part =>
+    withCheckedCalls(handle, facadeOf(part, wrappers, handedOut, copying(uncopied)), openCalls);
+  const commits = (handle: string, part: object, names: Record<string, boolean>): Methods =>
+    commitsOf(store, aborts, handle, part, names);
   const collection: Method = (name, schema) => {
     const made = store.collection(name as CollectionName, schema as Schema);
     return viewOf("collection", made, commits("collection", made, OF_COLLECTION), UNCOPIED.collection);
@@ -111,18 +109,16 @@ function storeView(store: EngineStore, aborts: Aborts): object {
     const made = store.queue(name as string, schema as Schema);
     const wrappers: Methods = {
       ...commits("queue", made, OF_QUEUE),
+      ...tracked(store, made, WRITES_OF_QUEUE),
       work: (handler, options) => made.work(publicHandler(handler, aborts), options as WorkOptions),
       drain: (handler, options) => made.drain(publicHandler(handler, aborts), options as WorkOptions),
     };
     return viewOf("queue", made, wrappers, UNCOPIED.queue);
   };
-  const uploads: Method = (name, storage, settings) =>
-    viewOf(
-      "uploads",
-      store.uploads(name as string, storage as UploadStorage, settings as object),
-      {},
-      UNCOPIED.uploads,
-    );
+  const uploads: Method = (name, storage, settings) => {
+    const made = store.uploads(name as string, storage as UploadStorage, settings as object);
+    return viewOf("uploads", made, tracked(store, made, WRITES_OF_UPLOADS), UNCOPIED.uploads);
+  };
   const isCluster = store instanceof ClusterStore;
   const parts = {
     ...(isCluster && Object.fromEntries(CLUSTER_PARTS.map((name) => [name, viewOf(name, store[name])]))),
@@ -136,8 +132,33 @@ function storeView(store: EngineStore, aborts: Aborts): object {
   return view;
 }
 
-function viewOf<Part extends object>(handle: string, part: Part, wrappers?: Methods, uncopied?: Uncopied): Part {
-  return withCheckedCalls(handle, facadeOf(part, wrappers, handedOut, copying(uncopied)));
+function commitsOf(
+  store: EngineStore,
+  aborts: Aborts,
+  handle: string,
+  part: object,
+  names: Record<string, boolean>,
+): Methods {
+  const report = aborts === "return" ? undefined : committedValue;
+  const methods = Object.entries(names).map(([name, commitsAlone]): [string, Method] => [
+    name,
+    (...asked) =>
+      commitsAlone && enclosingAttempt(store)
+        ? Promise.reject(outerWriteRefusal(`${handle}.${name}`))
+        : store.openCalls.track(
+            Reflect.apply((part as Methods)[name] as Method, part, asked) as Promise<Ended>,
+            report,
+          ),
+  ]);
+  return Object.fromEntries(methods);
+}
+
+function tracked({ openCalls }: EngineStore, part: object, names: readonly string[]): Methods {
+  const methods = names.map((name): [string, Method] => [
+    name,
+    (...asked) => openCalls.track(Reflect.apply((part as Methods)[name] as Method, part, asked) as Promise<unknown>),
+  ]);
+  return Object.fromEntries(methods);
 }
 
 function reported(ending: Promise<Ended>, aborts: Aborts): Promise<unknown> {

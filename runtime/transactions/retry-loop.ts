@@ -36,6 +36,7 @@ import { writeJobs } from "./job-transaction.js";
 import { FunctionScope } from "./outer-calls.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 import { BudgetShare, isBudgetUsedUp, NO_ROOM } from "./write-budget.js";
+import type { Writer } from "./writes/writer.js";
 
 type Settings = Omit<FunctionOptions, "maxAttempts" | "deadlineMs"> & { maxAttempts: number; deadlineMs: number };
 
@@ -46,21 +47,21 @@ export const DEFAULT_FUNCTION_MS = 10_000;
 
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
-  { engine, jobs, tally }: Pick<Shared, "engine" | "jobs" | "tally">,
+  parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally">,
   work: TransactionFunction<T>,
   options?: FunctionOptions,
   key?: Key,
 ): Promise<FunctionResult<T>> {
   const settings = checkCall(work, options);
   if (isBudgetUsedUp()) return setImmediate({ outcome: "aborted", why: NO_ROOM, attempts: 0 });
-  const { signal } = settings;
+  const [{ engine, jobs }, { signal }] = [parts, settings];
   const { participants, folders, commitDelayMs = 0 }: FolderCapabilities = engine.capabilities;
   const deadline = new FunctionDeadline(settings.deadlineMs + commitDelayMs, signal);
   const stagings = stagingsFor(engine, deadline, () => branches);
   const folderStagings = new FolderStagings(deadline.moving);
   const turns = TurnTaking.forFunction(engine);
   const patienceMs = (serviceMs = 0): number => deadline.leftMs - reserveMs(settings.deadlineMs, serviceMs);
-  const shared: Shared = { engine, jobs, tally, settings, deadline, patienceMs, turns, budget: new BudgetShare() };
+  const shared: Shared = { ...parts, settings, deadline, patienceMs, turns, budget: new BudgetShare() };
   let branches: Branches | undefined;
   let expected = NOTHING;
   let last: { run: Run; result: FunctionResult<T> };
@@ -99,6 +100,7 @@ export async function runFunction<T>(
 /** What all attempts of a function share. */
 export type Shared = {
   engine: Engine;
+  writer: Writer;
   jobs: JobSink;
   /** Counts the attempts, unless the engine does. */
   tally: Tally | undefined;

@@ -24,6 +24,7 @@ import { LIMITS } from "../api/limits.js";
 import type { Log } from "../api/log.js";
 import type {
   DelOptions,
+  Expiry,
   InitialExpiry,
   Key,
   Operation,
@@ -47,24 +48,23 @@ import type {
 import type { UploadStorage, Uploads, UploadsOptions } from "../api/uploads.js";
 import type { ChangesPage, ChangesQuery, Watch, WatchOptions } from "../api/watches.js";
 import { readUnlessAborted } from "../async/abort-signals.js";
+import { Deadline } from "../async/deadline.js";
 import { newId } from "../encoding/ids.js";
 import { shownKey } from "../encoding/user-keys.js";
-import { BatchingEngine } from "../engines/batches/batching-engine.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { missingCapability } from "../engines/engine.js";
-import { type FunctionCall, headerKeyIn } from "../engines/idempotency.js";
+import type { FunctionCall, HeaderKey } from "../engines/idempotency.js";
 import { compact } from "../support/defined-properties.js";
 import { checkKey } from "../validation/keys.js";
 import { requireRecord } from "../validation/options.js";
-import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
+import { asArgument, checkTransaction, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
 import { type Clearing, clear } from "./clear.js";
 import { ClusterCollection, type CollectionWrites } from "./collections.js";
-import { KeyedWrites } from "./contention/keyed-writes.js";
-import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
 import { Answers } from "./idempotent-functions.js";
 import { EngineMetrics } from "./metrics.js";
+import { OpenCalls } from "./open-calls.js";
 import { enclosingAttempt } from "./outer-calls.js";
 import { JobQueue, type StoreQueue } from "./queue.js";
 import { ReadMethods } from "./read-methods.js";
@@ -73,14 +73,14 @@ import { send } from "./sends.js";
 import { StoreUploads } from "./uploads.js";
 import { Watcher } from "./watch.js";
 import { putUpdated } from "./write-set.js";
+import type { Origin } from "./writes/write.js";
+import { Writer, type WriterOptions } from "./writes/writer.js";
 
 /** `transact` checks the options too, but cannot suggest the one that only `put` or `del` has. */
 const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs", "expiresAt"];
 const DEL_FIELDS = [...OPTION_FIELDS, "existed"];
 
-export type StoreOptions = {
-  /** Whether writes without checks to one key commit in the order of their calls, and concurrent writes to other keys in batches. */
-  ordersWrites?: boolean;
+export type StoreOptions = Omit<WriterOptions, "tally"> & {
   log?: Log | undefined;
   /** The meter of another store, if this store is only a view of it. */
   meter?: AttemptMeter | undefined;
@@ -88,25 +88,32 @@ export type StoreOptions = {
   dashboard?: (store: EngineStore, engine: Engine, options: DashboardOptions) => DashboardHandler;
 };
 
+/** The calls that a server or a command makes with an `Origin`. */
+export type OriginWrites = Pick<ReturningStore, "put" | "del" | "transact" | "transaction"> & {
+  deleteFile: ReturningStore["files"]["delete"];
+};
+
+/** How long `close` waits for earlier calls if it has no `deadlineMs`. */
+const CLOSING_MS = 5000;
+
 export class EngineStore extends ReadMethods implements ReturningStore {
   readonly #engine: Engine;
-  readonly #batching: BatchingEngine;
-  readonly #writeOrder: WriteOrder;
-  readonly #keyed: KeyedWrites;
   readonly #dashboard: StoreOptions["dashboard"];
   readonly #answers = new Answers();
   /** A cluster counts its transactions itself. */
   readonly #metrics: EngineMetrics | undefined;
-  readonly #parts: Pick<Shared, "engine" | "jobs" | "tally">;
+  readonly #parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally">;
   readonly #clearing: Clearing = {
     run: (work, how) => this.transaction(work, how),
     awaitEarlier: (range, how) =>
-      this.#writeOrder.awaitEarlier(range, {
+      this.writer.awaitEarlier(range, {
         deadlineMs: how?.deadlineMs ?? DEFAULT_FUNCTION_MS,
         ...compact({ signal: how?.signal }),
       }),
   };
   #isClosed = false;
+  readonly writer: Writer;
+  readonly openCalls: OpenCalls = new OpenCalls();
   readonly jobs: Jobs;
   readonly doubt: Doubts;
   readonly files: Files<"return">;
@@ -117,17 +124,12 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   readonly sortsReverseScans: boolean | undefined;
   readonly isCluster: boolean;
 
-  constructor(engine: Engine, { ordersWrites = false, log, meter, dashboard }: StoreOptions = {}) {
+  constructor(engine: Engine, { log, meter, dashboard, ...writing }: StoreOptions = {}) {
     super();
     const { count, participants } = engine.capabilities;
     this.#engine = engine;
     this.#dashboard = dashboard;
-    this.#batching = new BatchingEngine(engine, ordersWrites);
-    this.#keyed = new KeyedWrites(this.#batching);
-    // A view passes an idempotency key on to its store, because the token of the view may have no access to the record.
-    this.#writeOrder = new WriteOrder(this.#batching, ordersWrites, meter ? undefined : this.#keyed);
     this.traffic = engine.capabilities.files;
-    this.files = new ClusterFiles(this, this.#writeOrder);
     this.folders = missingCapability("attached folders", engine);
     this.count =
       count &&
@@ -142,7 +144,10 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     this.doubt = releasingJobs(engine.doubt, this.jobs.sagas.commits);
     if (participants) this.jobs.sagas.commits.recoverWith(participants);
     this.#metrics = this.isCluster ? undefined : new EngineMetrics(engine, this.jobs);
-    this.#parts = { engine: this.#batching, jobs: this.jobs, tally: this.#metrics?.tally };
+    const tally = this.#metrics?.tally;
+    this.writer = new Writer(engine, { ...writing, tally });
+    this.files = new ClusterFiles(this, this.writer);
+    this.#parts = { engine, writer: this.writer, jobs: this.jobs, tally };
   }
 
   async metrics(): Promise<string> {
@@ -173,17 +178,26 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   }
 
   transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
-    return this.#counted(this.#writeOrder.transact(operations, options));
+    return this.#transact(operations, options);
   }
 
-  #counted(running: Promise<Result>): Promise<Result> {
-    const tally = this.#metrics?.tally;
-    if (!tally) return running;
-    const startedAt = performance.now();
-    return running.then((result) => {
-      tally.add(result, performance.now() - startedAt);
-      return result;
-    });
+  #transact(operations: readonly Operation[], options: TransactOptions | undefined, origin?: Origin): Promise<Result> {
+    try {
+      return this.writer.write(Object.assign(checkTransaction(operations, options), origin));
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  writesFrom(origin: Origin): OriginWrites {
+    return {
+      put: (key, value, options) => this.#put(key, value, options, origin),
+      del: (key, options) => this.#del(key, options, origin),
+      transact: (operations, options) => this.#transact(operations, options, origin),
+      transaction: (work, options) =>
+        this.#once(work, options, () => ({ call: origin.header?.call ?? 0 }), origin.header),
+      deleteFile: (path, options) => new ClusterFiles(this, this.writer, origin).delete(path, options),
+    };
   }
 
   changes(query?: ChangesQuery): Promise<ChangesPage> {
@@ -191,7 +205,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   }
 
   outcome(txn: string): Promise<OutcomeAnswer> {
-    return this.#keyed.outcome(txn);
+    return this.writer.keyed.outcome(txn);
   }
 
   dashboard(options: DashboardOptions): DashboardHandler {
@@ -201,10 +215,17 @@ export class EngineStore extends ReadMethods implements ReturningStore {
 
   async close(options?: CloseOptions): Promise<void> {
     const deadlineMs = checkClose(options);
-    return this.jobs.close(deadlineMs, () => {
+    const asked = deadlineMs === undefined ? undefined : new Deadline(deadlineMs);
+    let deadline: Deadline;
+    const finishCalls = (): Promise<unknown> | undefined => {
+      deadline = asked ?? new Deadline(CLOSING_MS);
+      return this.openCalls.close(deadline.leftMs);
+    };
+    return this.jobs.close(deadlineMs, finishCalls, async () => {
       this.#isClosed = true;
-      this.#writeOrder.close();
-      return this.#batching.close(deadlineMs);
+      const sending = this.writer.close(deadline.leftMs);
+      if (sending) await sending;
+      await this.#engine.close();
     });
   }
 
@@ -213,26 +234,40 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     return this.close();
   }
 
-  async put<T>(key: Key, value: Storable<T>, given: PutOptions = {}): Promise<Result> {
-    requireRecord("put", given);
-    const { ttlMs, expiresAt, ...options } = given ?? {};
-    return this.#write({ op: "put", key, value: value as Value, ...compact({ ttlMs, expiresAt }) }, options);
+  put<T>(key: Key, value: Storable<T>, options?: PutOptions): Promise<Result> {
+    return this.#put(key, value, options);
   }
 
-  async del(key: Key, given: DelOptions = {}): Promise<Result> {
+  async #put(key: Key, value: unknown, given: PutOptions | undefined, origin?: Origin): Promise<Result> {
+    try {
+      const { options, lifetime } = putOptionsOf(given);
+      return await this.#transact([{ op: "put", key, value: value as Value, ...lifetime }], options, origin);
+    } catch (error) {
+      throw asArgument(error);
+    }
+  }
+
+  del(key: Key, options?: DelOptions): Promise<Result> {
+    return this.#del(key, options);
+  }
+
+  async #del(key: Key, given: DelOptions | undefined, origin?: Origin): Promise<Result> {
     requireRecord("del", given);
     const { existed, ...options } = given ?? {};
-    return existed ? this.#delInOrder(key, options) : this.#write({ op: "del", key }, options);
-  }
-
-  async #delInOrder(key: Key, options: TransactOptions): Promise<Result> {
+    requireFields(options, DEL_FIELDS, "the options");
+    if (!existed) return this.#transact([{ op: "del", key }], options, origin).catch(throwAsArgument);
     const checked = checkKey(key);
-    const { deadlineMs = DEFAULT_FUNCTION_MS } = options;
-    const how = { ...options, deadlineMs };
-    return this.#writeOrder.run(checked, how, (rest) => this.#delSeen(checked, rest));
+    const how = { ...options, deadlineMs: options.deadlineMs ?? DEFAULT_FUNCTION_MS };
+    return this.writer.inOrder(checked, how, (deadlineMs) =>
+      this.#delSeen(checked, { ...options, deadlineMs }, origin?.header),
+    );
   }
 
-  async #delSeen(key: string, { checks = [], retry, ...options }: TransactOptions): Promise<Result> {
+  async #delSeen(
+    key: string,
+    { checks = [], retry, ...options }: TransactOptions,
+    header: HeaderKey | undefined,
+  ): Promise<Result> {
     const work = (t: Transaction) => {
       for (const check of checks) t.check(check);
       return t.del(shownKey(key), { existed: true });
@@ -240,7 +275,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     // The checks are left out, because a retry may build them from a new read. The first result is true of this key all the same.
     const call = (): FunctionCall => ({ deletion: fingerprint([{ op: "del", key }], []) });
     const how = { ...options, ...(retry === false && { maxAttempts: 1 }) };
-    const ended = await this.#once(work, how, call);
+    const ended = await this.#once(work, how, call, header);
     const { attempts: _, txn = newId(), ...result } = ended;
     if (result.outcome !== "committed") return { ...result, txn };
     const { value: existed, ...committed } = result;
@@ -249,11 +284,6 @@ export class EngineStore extends ReadMethods implements ReturningStore {
 
   clear(query: ClearQuery, options?: ClearOptions): Promise<FunctionResult<number>> {
     return clear(this.#clearing, query, options);
-  }
-
-  #write(operation: Operation, options: TransactOptions): Promise<Result> {
-    requireFields(options, operation.op === "put" ? PUT_FIELDS : DEL_FIELDS, "the options");
-    return this.transact([operation], options).catch(throwAsArgument);
   }
 
   watch<T = Value>(options?: WatchOptions): Watch<T> {
@@ -328,37 +358,47 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     return new ClusterCollection(this, writes, name, schema);
   }
 
-  async #putLater(key: Key, value: Promise<Value>, given: PutOptions = {}): Promise<Result> {
-    requireRecord("put", given);
-    const { ttlMs, expiresAt, ...options } = given ?? {};
-    const prepare = async (): Promise<Operation> => ({
-      op: "put",
-      key,
-      value: await value,
-      ...compact({ ttlMs, expiresAt }),
-    });
+  async #putLater(key: Key, value: Promise<Value>, given?: PutOptions): Promise<Result> {
     try {
-      requireFields(options, PUT_FIELDS, "the options");
-      return await this.#counted(this.#writeOrder.transactLater(checkKey(key), prepare, options));
+      const { options, lifetime } = putOptionsOf(given);
+      const prepare = async (): Promise<Operation> => ({ op: "put", key, value: await value, ...lifetime });
+      return await this.writer.writeLater(checkKey(key), prepare, options);
     } catch (error) {
       throw asArgument(error);
     }
   }
 
   transaction<T>(work: TransactionFunction<T>, options?: FunctionOptions): Promise<FunctionResult<T>> {
-    return this.#once(work, options, () => ({ call: headerKeyIn(options)?.call ?? 0 }));
+    return this.#once(work, options, () => ({ call: 0 }));
   }
 
   #once<T>(
     work: TransactionFunction<T>,
     options: FunctionOptions | undefined,
     call: () => FunctionCall,
+    header?: HeaderKey,
   ): Promise<FunctionResult<T>> {
     const run = (guarded: TransactionFunction<T>, how?: FunctionOptions): Promise<FunctionResult<T>> =>
-      this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), guarded, how, call);
-    const header = headerKeyIn(options);
-    return header ? this.#keyed.transaction(header, work, options ?? {}, run) : run(work, options);
+      this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), guarded, how, call, header !== undefined);
+    return header ? this.writer.keyed.transaction(header, work, options ?? {}, run) : run(work, options);
   }
+}
+
+/** The writer of a store, for servers. The public type of a store does not show it. */
+export function writerOf(store: Pick<ReturningStore, "transact">): Writer {
+  return (store as EngineStore).writer;
+}
+
+/** `store` must not be the view that an application gets. */
+export function writesFrom(store: Pick<ReturningStore, "transact">, origin: Origin): OriginWrites {
+  return (store as EngineStore).writesFrom(origin);
+}
+
+function putOptionsOf(given: PutOptions | undefined): { options: TransactOptions; lifetime: Expiry } {
+  requireRecord("put", given);
+  const { ttlMs, expiresAt, ...options } = given ?? {};
+  requireFields(options, PUT_FIELDS, "the options");
+  return { options, lifetime: compact({ ttlMs, expiresAt }) as Expiry };
 }
 
 function throwAsArgument(error: unknown): never {

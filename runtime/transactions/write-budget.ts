@@ -3,7 +3,6 @@
 import { getHeapStatistics } from "node:v8";
 import { isHiddenKey } from "../../actors/data/key-order.js";
 import type { Why } from "../api/errors.js";
-import type { Operation } from "../api/operations.js";
 import { inUnits } from "../support/text.js";
 
 /** Text is counted in characters, and can take twice as many bytes. */
@@ -57,7 +56,7 @@ export function withinBudget<T>(dataBytes: number, write: () => Promise<T>): Pro
 }
 
 /** Such a write is never refused, because the heartbeats and completions of jobs must not fail for the application's writes. */
-export function writesHiddenKey(operation: Operation | undefined): boolean {
+export function writesHiddenKey(operation: object | undefined): boolean {
   const { key } = Object(operation) as { key?: unknown };
   return typeof key === "string" && isHiddenKey(key);
 }

@@ -60,12 +60,20 @@ function formsOf(handle: string): Form[] {
   });
 }
 
-/** Replaces the calls of a handle by functions that refuse surplus arguments. They are bound, so the handle can be destructured. */
-export function withCheckedCalls<Owner extends object>(handle: string, owner: Owner): Owner {
+/**
+ * Replaces the calls of a handle by functions that refuse surplus arguments. They are bound, so the handle can be destructured. While
+ * `closing.refusesCall` holds, the calls that return a promise reject with `closed`.
+ */
+export function withCheckedCalls<Owner extends object>(
+  handle: string,
+  owner: Owner,
+  closing?: { refusesCall: boolean },
+): Owner {
   for (const form of PARSED.get(handle) ?? []) {
     const call = (owner as Record<string, unknown>)[form.name];
     if (typeof call !== "function") continue;
     const checked = (...passed: unknown[]): unknown => {
+      if (closing?.refusesCall && isRefusedAtClose(form, passed)) return Promise.reject(new AyesError("closed"));
       const given = meantArguments(form, passed, checked);
       // Ayes itself passes a reason to `t.abort`.
       const surplus = given.findIndex((one, at) => at >= form.count && (one ?? null) !== null && !reasonOf(one));
@@ -77,6 +85,11 @@ export function withCheckedCalls<Owner extends object>(handle: string, owner: Ow
     (owner as Record<string, unknown>)[form.name] = checked;
   }
   return owner;
+}
+
+/** A call in the application's own transaction is part of that transaction, whose callback may be unable to await a rejection. */
+function isRefusedAtClose({ name, isSynchronous }: Form, given: readonly unknown[]): boolean {
+  return !isSynchronous && name !== "close" && Object(given.at(-1)).transaction === undefined;
 }
 
 /** Leaves out what the caller of a callback adds: the index of an iteration, or the event for which `close` is a listener. */

@@ -3,7 +3,7 @@
 import { type FileRow, fileKey, pathIn, type RowOperation } from "../../actors/data/file.js";
 import type { Check as CoreCheck, ClientOperation as CoreOperation, Key } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
-import type { FileCheck, FileOperation } from "../api/files.js";
+import type { FileCheck, FileOperation, StagedContent } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
 import type { Operation } from "../api/operations.js";
 import { type Content, describedBy, inlineContent } from "../encoding/file-contents.js";
@@ -13,19 +13,17 @@ import { checkPath } from "./file-paths.js";
 /** Finds a staged content by its name. */
 export type ContentOf = (staged: string) => Content;
 
+/** Receives each staged content of a transaction, with the key of its file. */
+export type OnStaged = (key: Key, content: StagedContent) => unknown;
+
 export const FILE_OPERATION_FIELDS: Record<FileOperation["op"], readonly string[]> = {
   writeFile: ["op", "path", "content", "type", "modifiedAt", "mode"],
   copyFile: ["op", "path", "source"],
   deleteFile: ["op", "path"],
 };
 
-/** For calls that take no staged contents. */
-export const NOTHING_STAGED: ContentOf = () => {
-  throw new AyesError("no-content", "this call does not accept staged content");
-};
-
-/** For checks before the call is sent to the cluster, which alone knows what is staged. */
-export const SOMETHING_STAGED: ContentOf = () => ({ size: 0, digest: "", inline: "" });
+/** Stands in for a staged content in the row of its file, because only the engine knows what is staged. */
+const SOMETHING_STAGED: Content = { size: 0, digest: "", inline: "" };
 
 const TYPE = /^[\x21-\x7e](?:[\x20-\x7e]{0,253}[\x21-\x7e])?$/;
 
@@ -52,13 +50,13 @@ export function checkFileOperation(
   op: FileOperation["op"],
   record: Record<string, unknown>,
   name: string,
-  contentOf: ContentOf,
+  onStaged: OnStaged,
 ): RowOperation {
   const path = checkPath(record.path, `${name}.path`);
   const key = fileKey(path);
   switch (op) {
     case "writeFile":
-      return { op: "put", key, value: JSON.stringify(checkRow(record, name, contentOf)) };
+      return { op: "put", key, value: JSON.stringify(checkRow(record, name, (content) => onStaged(key, content))) };
     case "copyFile": {
       const source = checkPath(record.source, `${name}.source`);
       if (source === path) throw new AyesError("invalid", `${name} copies ${JSON.stringify(path)} to itself`);
@@ -69,10 +67,20 @@ export function checkFileOperation(
   }
 }
 
-function checkRow(record: Record<string, unknown>, name: string, contentOf: ContentOf): FileRow {
+/** Replaces the stand-in for a staged content. The order of the fields is part of a stored fingerprint. */
+export function withContent(operation: CoreOperation, content: Content): CoreOperation {
+  const { type, modified, mode } = JSON.parse(String(Object(operation).value)) as FileRow;
+  return { op: "put", key: operation.key, value: JSON.stringify({ ...content, type, modified, mode }) };
+}
+
+function checkRow(
+  record: Record<string, unknown>,
+  name: string,
+  onStaged: (content: StagedContent) => unknown,
+): FileRow {
   const { modifiedAt, type, mode } = record;
   return {
-    ...checkContent(record.content, `${name}.content`, contentOf),
+    ...checkContent(record.content, `${name}.content`, onStaged),
     ...(type !== undefined && { type: checkType(type, `${name}.type`) }),
     ...(modifiedAt !== undefined && { modified: checkInstant(modifiedAt, `${name}.modifiedAt`) }),
     ...(mode !== undefined && { mode: checkMode(mode, `${name}.mode`) }),
@@ -116,7 +124,7 @@ export function shownFileCheck(check: CoreCheck): FileCheck | undefined {
   return check.is === "version" ? { path, is: check.is, version: check.version } : { path, is: check.is };
 }
 
-function checkContent(content: unknown, name: string, contentOf: ContentOf): Content {
+function checkContent(content: unknown, name: string, onStaged: (content: StagedContent) => unknown): Content {
   if (typeof content === "string") requireWellFormed(content, name);
   const bytes = typeof content === "string" ? Buffer.from(content) : content;
   if (bytes instanceof Uint8Array) {
@@ -128,8 +136,9 @@ function checkContent(content: unknown, name: string, contentOf: ContentOf): Con
     );
   }
   const { staged } = Object(content) as { staged?: unknown };
-  if (typeof staged === "string") return contentOf(staged);
-  throw mustBe(name, "a Uint8Array, a string or the result of files.stage()", content);
+  if (typeof staged !== "string") throw mustBe(name, "a Uint8Array, a string or the result of files.stage()", content);
+  onStaged(content as StagedContent);
+  return SOMETHING_STAGED;
 }
 
 /** Checks permissions. Bits such as setuid are refused. */

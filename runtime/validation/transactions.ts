@@ -9,10 +9,12 @@ import type {
   ProtocolName,
 } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
+import type { StagedContent } from "../api/files.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../api/limits.js";
 import type { Check, DecisionOptions, Operation } from "../api/operations.js";
 import type { Signal } from "../api/signal.js";
 import { checkSignal } from "../async/abort-signals.js";
+import { Deadline } from "../async/deadline.js";
 import { isRecordKey } from "../encoding/hidden-keys.js";
 import { didYouMean } from "../encoding/text/nearest.js";
 import { shownSubject } from "../encoding/user-keys.js";
@@ -27,11 +29,12 @@ import {
   FILE_OPERATION_FIELDS,
   isFileOperation,
   isFileOperationName,
-  NOTHING_STAGED,
+  type OnStaged,
+  withContent,
 } from "./file-operations.js";
 import { checkBound, checkKey, checkReadableKey } from "./keys.js";
 import { checkName, ULID } from "./names.js";
-import { checkInteger, checkMs } from "./numbers.js";
+import { checkMs } from "./numbers.js";
 import { TransactionSize } from "./transaction-size.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const satisfies readonly ProtocolName[];
@@ -51,9 +54,6 @@ const CHECK_FIELDS: Record<Check["is"], readonly string[]> = {
 /** The fields of transaction options. */
 export const OPTION_FIELDS = ["id", "protocol", "checks", "deadlineMs", "retry", "decision", "signal"];
 
-/** The option that marks a batch, with the number of its writes. It is a symbol, so that no application can pass it. */
-export const BATCH_SIZE: unique symbol = Symbol("batch size");
-
 /** Options of a transaction, with defaults. Without an id the cluster chooses one. */
 export type CheckedOptions = {
   id: string | undefined;
@@ -62,27 +62,49 @@ export type CheckedOptions = {
   deadlineMs: number;
   checks: CoreCheck[];
   signal?: Signal;
+  /** Is set only if the caller has passed `retry: false`. */
+  retry?: false;
   /** The stores for which its outcome is kept. */
   decision?: DecisionOptions;
+};
+
+/** A transaction that was checked and encoded. It shares nothing with the arguments of its call. */
+export type CheckedTransaction = Omit<CheckedOptions, "deadlineMs"> & {
+  operations: CoreOperation[];
+  /** All waits and attempts share it. */
+  deadline: Deadline;
+  /** The staged contents, by the keys of their files. Their rows are incomplete until `withContents`. */
+  staged?: ReadonlyMap<string, StagedContent> | undefined;
   /** The scope of the store that decides. */
   decider?: string;
   /** The number of independent writes that this transaction combines. Such a batch aborts instead of waiting for a key. */
   batchSize?: number;
 };
 
-/** A transaction that was checked. */
-export type CheckedTransaction = CheckedOptions & { operations: CoreOperation[] };
+/** Checks a whole transaction, with the limits on all of it, and starts its deadline. */
+export function checkTransaction(given: unknown, options?: unknown): CheckedTransaction {
+  const { deadlineMs, ...how } = checkOptions(options);
+  const total = sizeWith(how.checks);
+  const staged = new Map<string, StagedContent>();
+  const operations = checkOperations(given, (key, content) => staged.set(key, { ...content }), total);
+  return { operations, deadline: new Deadline(deadlineMs), staged: staged.size > 0 ? staged : undefined, ...how };
+}
 
-/** Checks a whole transaction, with the limits on all of it. */
-export function checkTransaction(
-  operations: unknown,
-  options?: unknown,
-  contentOf: ContentOf = NOTHING_STAGED,
-): CheckedTransaction {
-  const how = checkOptions(options);
-  const total = new TransactionSize();
-  for (const check of how.checks.slice(0, countedIn(how.checks))) total.add(check);
-  return { operations: checkOperations(operations, contentOf, total), ...how };
+/** Completes the rows of staged contents, which only the engine knows. Throws `no-content` or `too-large`. */
+export function withContents(transaction: CheckedTransaction, contentOf: ContentOf): CheckedTransaction {
+  const { staged, checks } = transaction;
+  if (!staged) return transaction;
+  const operations = transaction.operations.map((operation) => {
+    const content = staged.get(operation.key);
+    return content ? withContent(operation, contentOf(content.staged)) : operation;
+  });
+  sizeWith(operations, sizeWith(checks));
+  return { ...transaction, operations, staged: undefined };
+}
+
+function sizeWith(entries: readonly (CoreOperation | CoreCheck)[], total = new TransactionSize()): TransactionSize {
+  for (const entry of entries.slice(0, countedIn(entries))) total.add(entry);
+  return total;
 }
 
 /** Checks the options of a transaction, and fills in defaults. */
@@ -98,7 +120,7 @@ export function checkOptions(options: unknown = {}): CheckedOptions {
     ...(record.signal !== undefined && { signal: checkSignal(record.signal) }),
     checks: checkChecks(record.checks),
     ...(record.decision !== undefined && { decision: checkDecision(record.decision, record.id) }),
-    ...(BATCH_SIZE in record && { batchSize: checkInteger(record[BATCH_SIZE], "batchSize", 2, LIMITS.checks) }),
+    ...(record.retry === false && { retry: false }),
   };
 }
 
@@ -114,7 +136,7 @@ function checkDecision(decision: unknown, id: unknown): DecisionOptions {
 /** Checks operations. Each key may occur once: otherwise their order would matter. */
 export function checkOperations(
   operations: unknown,
-  contentOf: ContentOf = NOTHING_STAGED,
+  onStaged: OnStaged = () => undefined,
   total: TransactionSize = new TransactionSize(),
 ): CoreOperation[] {
   const list = requireList(operations, "operations", Number.POSITIVE_INFINITY);
@@ -124,7 +146,7 @@ export function checkOperations(
   const first = new Map<string, number>();
   const checked: CoreOperation[] = [];
   for (let index = 0; index < list.length; index += 1) {
-    const operation = checkOperation(list[index], `operations[${index}]`, contentOf);
+    const operation = checkOperation(list[index], `operations[${index}]`, onStaged);
     const earlier = first.get(operation.key);
     if (earlier !== undefined) {
       const detail = `operations[${earlier}] and operations[${index}] both write the same key or file. A transaction may contain only one operation for each`;
@@ -161,11 +183,11 @@ function countedIn(list: readonly unknown[]): number {
   return counted;
 }
 
-function checkOperation(operation: unknown, name: string, contentOf: ContentOf): CoreOperation {
+function checkOperation(operation: unknown, name: string, onStaged: OnStaged): CoreOperation {
   const record = requireObject(operation, name);
   const op = requireKind(record.op, OPERATION_FIELDS, `${name}.op`);
   requireFields(record, OPERATION_FIELDS[op], name);
-  if (isFileOperationName(op)) return checkFileOperation(op, record, name, contentOf);
+  if (isFileOperationName(op)) return checkFileOperation(op, record, name, onStaged);
   const key = checkKey(record.key, `${name}.key`);
   switch (op) {
     case "put":

@@ -11,6 +11,7 @@ import type { ClusterEngine, Engine } from "../../runtime/engines/engine.js";
 import { connectRemote } from "../../runtime/engines/remote/engine.js";
 import { openEmbedded } from "../../runtime/open-embedded.js";
 import { EngineStore } from "../../runtime/transactions/store.js";
+import { checkTransaction } from "../../runtime/validation/transactions.js";
 import { open, serve } from "../fixture.js";
 import { timeLimit } from "../limits.js";
 import { DATABASES } from "../runtime/addons/jobs/joined.js";
@@ -31,6 +32,7 @@ const OF_CLUSTERS: Kind["has"] = [
   "files",
   "listKeys",
   "maxBatchEntries",
+  "outlookOf",
   "turns",
 ];
 const OF_SQL: Kind["has"] = [
@@ -41,6 +43,7 @@ const OF_SQL: Kind["has"] = [
   "hasTables",
   "jobStore",
   "lockTurn",
+  "minBatchDeadlineMs",
   "maxBatchEntries",
   "forgetsAborts",
   "participants",
@@ -113,12 +116,15 @@ const CASES: { [Of in KeyOperation as Of["op"]]: [Case<Of>, ...Case<Of>[]] } = {
   ],
 };
 
+const transact = async (engine: Engine, operations: readonly unknown[], options?: object) =>
+  engine.commit(checkTransaction(operations, options));
+
 const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
   "transact commits all operations or none": async (t, engine) => {
-    const { outcome, txn } = await engine.transact([put("a/1", 1), put("a/2", 2)]);
+    const { outcome, txn } = await transact(engine, [put("a/1", 1), put("a/2", 2)]);
     t.equal(outcome, "committed");
     t.match((await engine.snapshot({ keys: ["a/1", "a/2"] })).entries, [{ version: txn }, { version: txn }]);
-    const failed = await engine.transact([put("a/1", 3), put("a/3", 3)], { checks: [{ key: "a/2", is: "absent" }] });
+    const failed = await transact(engine, [put("a/1", 3), put("a/3", 3)], { checks: [{ key: "a/2", is: "absent" }] });
     t.match(failed, { outcome: "aborted", why: { code: "check-failed", key: "a/2" } });
     t.strictSame(await valuesOf(engine, "a/1", "a/2", "a/3"), [1, 2, undefined]);
   },
@@ -128,7 +134,8 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     // PostgreSQL computes results in a stored function, unless the transaction also changes a file.
     for (const others of [[], [{ op: "deleteFile", path: "absent" }]] as const) {
       const keys = cases.map((_, index) => `kinds/${others.length}/${index}`);
-      await engine.transact(
+      await transact(
+        engine,
         cases.flatMap(({ before: value }, index) =>
           value === undefined ? [] : { op: "put", key: `${keys[index]}`, value },
         ),
@@ -137,7 +144,7 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
         const operation = { op, key: keys[index], ...fields } as KeyOperation;
         const why = { code, key: operation.key };
         t.match(
-          await engine.transact([operation, ...others]),
+          await transact(engine, [operation, ...others]),
           code ? { outcome: "aborted", why } : { outcome: "committed" },
         );
       }
@@ -149,20 +156,20 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
   },
 
   "snapshot reads keys and ranges together, and checks earlier reads": async (t, engine) => {
-    const { txn: version } = await engine.transact([put("b/1", 1), put("b/2", 2)]);
+    const { txn: version } = await transact(engine, [put("b/1", 1), put("b/2", 2)]);
     const query = { keys: ["b/2"], scans: [{ prefix: "b/" }], held: [{ key: "b/1", is: "version", version }] } as const;
     t.match(await engine.snapshot(query), {
       entries: [{ value: 2 }],
       pages: [{ entries: [{ value: 1 }, { value: 2 }] }],
     });
-    await engine.transact([put("b/1", 3)]);
+    await transact(engine, [put("b/1", 3)]);
     await t.rejects(engine.snapshot(query), { code: "check-failed" });
   },
 
   "changes lists the commits after a position, in order": async (t, engine) => {
     let { position } = await engine.changes({ prefix: "c/" });
     const txns = [];
-    for (const key of ["c/1", "other", "c/2"]) txns.push((await engine.transact([put(key, 1)])).txn);
+    for (const key of ["c/1", "other", "c/2"]) txns.push((await transact(engine, [put(key, 1)])).txn);
     const seen: string[] = [];
     const inTime = timeLimit("both commits are listed");
     while (seen.length < 2 && inTime()) {
@@ -174,7 +181,7 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
   },
 
   "an idempotency key commits once, and outcome knows it": async (t, engine) => {
-    const add = (delta: number) => engine.transact([{ op: "add", key: "d", delta }], { id: "request 1" });
+    const add = (delta: number) => transact(engine, [{ op: "add", key: "d", delta }], { id: "request 1" });
     t.match([await add(1), await add(1)], [{ outcome: "committed" }, { outcome: "committed" }]);
     t.equal(await codeOf(add(2)), "id-reused");
     t.strictSame(await valuesOf(engine, "d"), [1]);
@@ -186,15 +193,15 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
   "a key has the expiry of its last put, also in an export": async (t, engine) => {
     const [soon, later] = [Date.now() + 3_600_000, Date.now() + 7_200_000];
     const until = (key: string, expiresAt: number) => ({ ...put(key, 1), expiresAt });
-    await engine.transact([until("x/1", later), ...["x/2", "x/3", "x/4", "x/5"].map((key) => until(key, soon))]);
-    await engine.transact([
+    await transact(engine, [until("x/1", later), ...["x/2", "x/3", "x/4", "x/5"].map((key) => until(key, soon))]);
+    await transact(engine, [
       until("x/1", soon),
       until("x/2", later),
       put("x/3", 2),
       { op: "add", key: "x/4", delta: 1 },
     ]);
-    await engine.transact([until("x/5", 1), until("x/6", 1)]);
-    await engine.transact([{ op: "add", key: "x/6", delta: 5 }]);
+    await transact(engine, [until("x/5", 1), until("x/6", 1)]);
+    await transact(engine, [{ op: "add", key: "x/6", delta: 5 }]);
     t.strictSame(await valuesOf(engine, "x/4", "x/5", "x/6"), [2, undefined, 5]);
     const { export: exporter } = engine.capabilities;
     const expiries = exporter ? {} : await exportOf((engine as ClusterEngine).admin.backup());
@@ -210,7 +217,7 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
   },
 
   "bad input rejects, and writes nothing": async (t, engine) => {
-    await t.rejects(engine.transact([put("f", 1), put("f", 2)]), { code: "invalid" });
+    await t.rejects(transact(engine, [put("f", 1), put("f", 2)]), { code: "invalid" });
     await t.rejects(async () => engine.snapshot({ keys: [7 as never] }), { code: "invalid" });
     await t.rejects(engine.changes({ since: "nowhere" }), { code: "invalid" });
     t.strictSame(await valuesOf(engine, "f"), [undefined]);
@@ -224,13 +231,13 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
 
   "each declared capability works": async (t, engine) => {
     const { count, listKeys, constraints, export: exporting, hasTables, requireFit } = engine.capabilities;
-    await engine.transact([put("g/1", 1), put("g/2", 2)]);
+    await transact(engine, [put("g/1", 1), put("g/2", 2)]);
     if (count) t.equal(await count("g/"), 2);
     if (listKeys) t.strictSame(await listKeys("g/", 1), ["g/1"]);
     if (hasTables) t.equal(await hasTables(), true);
     if (constraints) {
       await constraints.constrain("g/", { min: 0 });
-      t.match(await engine.transact([put("g/1", -1)]), { outcome: "aborted" });
+      t.match(await transact(engine, [put("g/1", -1)]), { outcome: "aborted" });
     }
     if (exporting) {
       const keys = [];
@@ -244,7 +251,7 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
   "after close, every call rejects with closed": async (t, engine) => {
     await engine.close();
     await engine.close();
-    await t.rejects(engine.transact([put("z", 1)]), { code: "closed" });
+    await t.rejects(transact(engine, [put("z", 1)]), { code: "closed" });
     await t.rejects(async () => engine.snapshot({ keys: ["z"] }), { code: "closed" });
     await t.rejects(engine.changes(), { code: "closed" });
     await t.rejects(async () => engine.capabilities.files.openFile("z"), { code: "closed" });

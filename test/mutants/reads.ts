@@ -175,6 +175,6 @@ export const READS: readonly Mutant[] = [
   {
     name: "a lost answer is followed by another transaction under a new id",
     test: "test/runtime/engines/remote/lost-answers.test.js",
-    patches: [{ file: "runtime/transactions/commit.js", find: "{ id: txn }", put: "{}" }],
+    patches: [{ file: "runtime/transactions/writes/send-loop.js", find: "failed?.txn", put: "undefined" }],
   },
 ];

@@ -68,8 +68,8 @@ export const BUGS: Readonly<Record<string, Patch[]>> = {
   "files are not locked": unlocked("key.charCodeAt(0) === 0"),
   "a missing file can be deleted": instead(
     "runtime/transactions/files/files.js",
-    `options, [{ path, is: "exists" }]);`,
-    "options, []);",
+    `write.checks.push({ key: rowKey(path).key, is: "exists" });`,
+    "",
   ),
   "a participant listens only on 127.0.0.1": instead(
     "cli/commands/server/participant.js",

@@ -12,8 +12,8 @@ import type { FileSource, WriteFileOptions } from "../../../runtime/api/files.js
 import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Operation, Result, TransactOptions } from "../../../runtime/api/operations.js";
 import { newId } from "../../../runtime/encoding/ids.js";
-import { GENERATED_ID } from "../../../runtime/engines/idempotency.js";
 import { retryBackoffMs } from "../../../runtime/engines/retries.js";
+import { writesFrom } from "../../../runtime/transactions/store.js";
 import { hasField } from "../../../runtime/validation/file-operations.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
@@ -140,7 +140,7 @@ export class Importer {
     if (rule === "skip" || (line && !this.#merge.admits(line))) return;
     if (rule && !this.paused.has(rule.pauses)) {
       const pause: Operation = { op: "put", key: pauseKey(rule.pauses), value: Date.now() };
-      await this.#commit((how) => this.#cluster.transact([pause], how));
+      await this.#commit((how) => this.#writes.transact([pause], how));
       this.paused.set(rule.pauses, `the input has deletions of uploads, so ${pausedText(rule.pauses)}`);
     }
     const subject = "path" in operation ? `file ${operation.path}` : JSON.stringify(operation.key);
@@ -171,7 +171,7 @@ export class Importer {
     const jobs = this.#merge.takeCommit(isLast);
     if (operations.length > 0 || jobs) {
       const [all, checks] = jobs ? [[...operations, jobs.record], { checks: jobs.checks }] : [operations, {}];
-      await this.#commit((how) => this.#cluster.transact(all, { ...how, ...checks }));
+      await this.#commit((how) => this.#writes.transact(all, { ...how, ...checks }));
       const files = operations.filter((operation) => "path" in operation).length;
       this.imported.files += files;
       this.imported.keys += operations.length - files;
@@ -212,16 +212,20 @@ export class Importer {
       throw new AyesError(code, `line ${this.#number}, ${JSON.stringify(file.path)}: ${detail}`, about);
     });
     const operation: Operation = { op: "writeFile", content, ...file };
-    await this.#commit((how) => this.#cluster.transact([operation], how));
+    await this.#commit((how) => this.#writes.transact([operation], how));
     await this.#cluster.files.release(content);
     this.imported.files += 1;
+  }
+
+  get #writes(): Pick<Target, "transact"> {
+    return writesFrom(this.#cluster, { isIdGenerated: true });
   }
 
   /** Asks again under the same id after a lost answer, and tries again after a conflict. */
   async #commit(run: (how: TransactOptions) => Promise<Result>): Promise<void> {
     let id = newId();
     for (const [end, tries] = [performance.now() + PATIENCE_MS, { count: 0 }]; ; tries.count += 1) {
-      const result = await run({ id, deadlineMs: PATIENCE_MS, ...{ [GENERATED_ID]: true } });
+      const result = await run({ id, deadlineMs: PATIENCE_MS });
       this.#isUnknown = result.outcome === "unknown";
       if (result.outcome === "committed") return;
       const { why, outcome } = result;

@@ -8,7 +8,6 @@ import { NotJson, parseExactly } from "../../../runtime/encoding/text/json.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { reviveValue } from "../../../runtime/encoding/values.js";
 import { checkConstraint } from "../../../runtime/validation/constraints.js";
-import { SOMETHING_STAGED } from "../../../runtime/validation/file-operations.js";
 import { checkPath } from "../../../runtime/validation/file-paths.js";
 import { checkTransaction, requireFields, requireObject } from "../../../runtime/validation/transactions.js";
 import { Problem } from "../../terminal/problem.js";
@@ -126,7 +125,7 @@ function file(line: Fields): Asked {
 
 /** Checks an operation as the cluster will, so that the mistake names a line. */
 function checked(operation: Operation): Asked {
-  checkTransaction([operation], undefined, SOMETHING_STAGED);
+  checkTransaction([operation]);
   return { kind: "operation", operation };
 }
 

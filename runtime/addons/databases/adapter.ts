@@ -74,6 +74,8 @@ export interface KeyTables {
   /** Calls `hear` for each notification, and once more when the connection is lost. Resolves with undefined if it cannot listen. */
   listen?(hear: () => void): Promise<Listening | undefined>;
   readonly packetLimit?: PacketLimit | undefined;
+  /** The least time that a write must have left to join a batch, if the database cannot give up the wait for a lock quickly. */
+  readonly minBatchDeadlineMs?: number;
   /** Whether no other transaction can write while one is open. */
   readonly isSingle?: boolean;
 }

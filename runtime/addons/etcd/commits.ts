@@ -130,7 +130,7 @@ export class EtcdCommits {
 
   async #run(checked: FileTransaction, named: { txn: string }, leases: Named["leases"]): Promise<Result> {
     const digest = etcdRecord.encode(checked);
-    const until = performance.now() + checked.deadlineMs;
+    const until = checked.deadline.endsAt;
     const { life } = this.#parts;
     const begunAt = Date.now();
     // Another call, or another program, may have sent the same id.

@@ -3,7 +3,7 @@
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { AyesError } from "../../api/errors.js";
 import type { Doubts } from "../../api/in-doubt.js";
-import type { Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import type { OutcomeAnswer, Result } from "../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { Outages } from "../../diagnostics/outages.js";
@@ -15,10 +15,9 @@ import { EtcdClient } from "../../network/etcd/client.js";
 import { Coordinator } from "../../participants/coordinator.js";
 import { requireStores } from "../../participants/member.js";
 import { doubtsOf } from "../../participants/removed-participants.js";
-import { SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { checkSnapshot, snapshotOf } from "../../validation/reads.js";
 import { checkReadOptions } from "../../validation/requests.js";
-import { checkId, checkTransaction } from "../../validation/transactions.js";
+import { type CheckedTransaction, checkId, checkTransaction } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
 import { EtcdChanges } from "./change-feed.js";
 import { EtcdCommits, type Parts } from "./commits.js";
@@ -109,8 +108,7 @@ export class EtcdEngine implements Engine {
       expiresByClientClocks: true,
       export: { scope: async () => parts.scope, entries: () => entriesOf(parts.etcd) },
       requireFit(operations, checks) {
-        if (operations.length + checks.length > 0)
-          requireFit(checkTransaction(operations, { checks }, SOMETHING_STAGED));
+        if (operations.length + checks.length > 0) requireFit(checkTransaction(operations, { checks }));
       },
     };
   }
@@ -129,9 +127,9 @@ export class EtcdEngine implements Engine {
     return snapshotOf(asked, found, { read, cluster: placeOf(this.#parts.scope, mark) });
   }
 
-  async transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
+  async commit(transaction: CheckedTransaction): Promise<Result> {
     this.#requireOpen();
-    return this.#files.commit(operations, options, (checked) => this.#commits.run(checked));
+    return this.#files.commit(transaction, (checked) => this.#commits.run(checked));
   }
 
   async changes(query?: ChangesQuery): Promise<ChangesPage> {

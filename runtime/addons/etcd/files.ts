@@ -4,6 +4,7 @@ import type { Check, ClientOperation } from "../../../actors/transaction.js";
 import type { Why } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import type { Result } from "../../api/operations.js";
+import { Deadline } from "../../async/deadline.js";
 import { shownWhy } from "../../encoding/user-keys.js";
 import { CHUNK_MS, type FileBackend, REQUEST_MS } from "../../engines/files/backend.js";
 import type { ReadKeys } from "../../engines/files/layout.js";
@@ -28,7 +29,7 @@ export function etcdFiles(
     isReady: () => true,
     reader: () => (keys, ranges) => moments.read({ keys, ranges, checks: [], withinMs: REQUEST_MS }),
     commit: (operations, checks) =>
-      commits.run({ operations, checks, id: undefined, protocol: undefined, deadlineMs: REQUEST_MS }),
+      commits.run({ operations, checks, id: undefined, protocol: undefined, deadline: new Deadline(REQUEST_MS) }),
     async getChunk(key) {
       const { found } = await etcd.transact({ do: [{ get: entryOf(key) }] }, TRANSFER);
       return found[0]?.entries.map(({ value }) => storedIn(value).value)[0];

@@ -13,11 +13,11 @@ export type FolderCapabilities = Partial<Capabilities> & {
   folders?: AttachedFolders;
 };
 
-/** The votes of folders, and a `transact` that adds their rows to the cluster's transaction `txn`. */
+/** The votes of folders, and a `commit` that adds their rows to the cluster's transaction `txn`. */
 export type FolderPart = {
   txn: string;
   voters: readonly Voter[];
-  send: Engine["transact"];
+  send: Engine["commit"];
   /** Why the transaction did not get its turn at the folders. It must not commit then. */
   refusal?: Why;
   /** Ends the turn. It must be called when the commit has ended in any way. */

@@ -14,7 +14,7 @@ import { ofFreshId } from "../../encoding/results.js";
 import type { KnownPromises } from "../../participants/recovery/in-doubt-list.js";
 import { describe } from "../../support/json-shape.js";
 import { checkName } from "../../validation/names.js";
-import { checkOptions } from "../../validation/transactions.js";
+import { checkTransaction } from "../../validation/transactions.js";
 import { AttachedFolder, attachedToOriginal } from "./attached-folder.js";
 import { FolderBranch } from "./branch.js";
 import type { About, AttachedFolders, FolderCapabilities, FolderPart, FolderPatience } from "./capabilities.js";
@@ -167,7 +167,7 @@ export class FolderService implements ClusterFolders, AttachedFolders {
       }
       const part = await this.partOf([draft], { patienceMs: () => DEFAULT_DEADLINE_MS });
       if (part.refusal) return { outcome: "aborted", txn: part.txn, why: part.refusal };
-      return await commitWithFolders(part, () => part.send([])).finally(part.leave);
+      return await commitWithFolders(part, () => part.send(checkTransaction([]))).finally(part.leave);
     } finally {
       await this.release(stagings);
     }
@@ -202,10 +202,8 @@ export class FolderService implements ClusterFolders, AttachedFolders {
     const terms = drafts.map((draft) => draft.folder.termsOf(draft));
     const rows = terms.flatMap(({ operation }) => operation ?? []);
     let isFresh = true;
-    return async (operations, given) => {
-      const options = { ...given, id: txn };
-      const isEmpty = operations.length + (options.checks?.length ?? 0) === 0 && !options.decision;
-      const checked = isEmpty ? { ...checkOptions(options), operations: [] } : this.#options.check(operations, options);
+    return async (transaction) => {
+      const checked = this.#options.complete({ ...transaction, id: txn });
       const checks = [...checked.checks, ...terms.map(({ check }) => check)];
       const wasFresh = isFresh;
       isFresh = false;

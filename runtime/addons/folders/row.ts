@@ -5,6 +5,7 @@
  */
 
 import type { Check, ClientOperation, Key, Stored, TxnId } from "../../../actors/transaction.js";
+import { Deadline } from "../../async/deadline.js";
 import type { RowGround } from "../../cluster/addons.js";
 import { FOLDER_ROWS } from "../../encoding/hidden-keys.js";
 import type { Intent } from "./intent.js";
@@ -49,7 +50,7 @@ export class FolderRow {
     const ruledOut = await this.#ground.run({
       id: undefined,
       protocol: undefined,
-      deadlineMs: PATIENCE_MS,
+      deadline: new Deadline(PATIENCE_MS),
       operations: [{ op: "put", key: this.#key, value: JSON.stringify({ ruledOut: txn }) }],
       checks: [this.unchangedSince(prior)],
     });

@@ -76,8 +76,15 @@ export class Jobs implements JobSink {
     return this.#background.getOrInsertComputed(queue, start) as Loop;
   }
 
-  close(deadlineMs: number | undefined, closeEngine: () => Promise<void>): Promise<void> {
+  /** `finishCalls` runs when the workers have ended, because their handlers may make calls until then. */
+  close(
+    deadlineMs: number | undefined,
+    finishCalls: () => Promise<unknown> | undefined,
+    closeEngine: () => Promise<void>,
+  ): Promise<void> {
     return this.workers.close(deadlineMs, async () => {
+      const finishing = finishCalls();
+      if (finishing) await finishing;
       this.results.close();
       this.#isClosed = true;
       if (this.#background.size > 0) await Promise.all([...this.#background.values()].map((loop) => loop.close()));

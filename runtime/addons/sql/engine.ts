@@ -3,7 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import type { Doubts } from "../../api/in-doubt.js";
 import type { Log } from "../../api/log.js";
-import type { Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import type { OutcomeAnswer, Result } from "../../api/operations.js";
 import type { Stores } from "../../api/participants.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
@@ -18,7 +18,7 @@ import { requireStores } from "../../participants/member.js";
 import { doubtsOf } from "../../participants/removed-participants.js";
 import { checkSnapshot, snapshotOf } from "../../validation/reads.js";
 import { checkReadOptions } from "../../validation/requests.js";
-import { checkId } from "../../validation/transactions.js";
+import { type CheckedTransaction, checkId, checkTransaction } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
 import type { JobCapabilities } from "../jobs/capabilities.js";
 import { JobDatabase } from "../jobs/tables/job-database.js";
@@ -82,8 +82,11 @@ export class SqlEngine implements Engine {
       lockTurn: (wanted) => (this.#isClosed ? undefined : this.#turnLocks.take(wanted)),
       forgetsAborts: true,
       maxBatchEntries: () => MAX_BATCH_ENTRIES,
+      minBatchDeadlineMs: () => homes.expected.tables.minBatchDeadlineMs,
       commitInBranch: (branches, operations, checks, changes) =>
-        files.commit(operations, { checks }, (checked) => keys.commitWith(branches, checked, changes)),
+        files.commit(checkTransaction(operations, { checks }), (checked) =>
+          keys.commitWith(branches, checked, changes),
+        ),
       jobStore: (access, outages) => new TableJobStore(jobs, access, outages),
       // Opening does not wait for a slow database, so the tables may not have been found yet.
       hasTables: async () => (homes.found ?? (await homes.findExisting())) !== undefined,
@@ -101,9 +104,9 @@ export class SqlEngine implements Engine {
     return snapshotOf(asked, found, { read, cluster: placeOf(scope, moment) });
   }
 
-  async transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
+  async commit(transaction: CheckedTransaction): Promise<Result> {
     this.#requireOpen();
-    return this.files.commit(operations, options, (checked) => this.#keys.transact(checked));
+    return this.files.commit(transaction, (checked) => this.#keys.transact(checked));
   }
 
   async changes(query?: ChangesQuery): Promise<ChangesPage> {

@@ -5,6 +5,7 @@
 
 import type { Key, KeyRange } from "../../../actors/transaction.js";
 import { LIMITS } from "../../api/limits.js";
+import { Deadline } from "../../async/deadline.js";
 import { CHUNK_MS, type FileBackend, REQUEST_MS } from "../../engines/files/backend.js";
 import { refusalOf } from "../../participants/branch-errors.js";
 import type { Ask } from "../../participants/sql-branch/key-branch.js";
@@ -22,7 +23,7 @@ export function sqlFiles(keys: SqlKeys, homes: KeyHomes): FileBackend {
     isReady: () => homes.found !== undefined,
     reader: (branches) => (some, ranges) => keys.read({ keys: some, ranges, checks: [] }, REQUEST_MS, branches),
     commit: (operations, checks) =>
-      keys.transact({ operations, checks, id: undefined, protocol: undefined, deadlineMs: REQUEST_MS }),
+      keys.transact({ operations, checks, id: undefined, protocol: undefined, deadline: new Deadline(REQUEST_MS) }),
     getChunk: async (key, branches) =>
       (await keys.read({ keys: [key], ranges: [], checks: [], isChunk: true }, CHUNK_MS, branches)).values[0]?.value,
     putChunk: (key, bytes) =>

@@ -165,9 +165,8 @@ export class SqlKeys {
     );
   }
 
-  async #transact({ id, deadlineMs, ...checked }: FileTransaction, named: { txn: string }): Promise<Result> {
-    const until = performance.now() + deadlineMs;
-    const earlier = id === undefined ? undefined : await this.#earlierUnnamed(id, checked, deadlineMs);
+  async #transact({ id, deadline, ...checked }: FileTransaction, named: { txn: string }): Promise<Result> {
+    const earlier = id === undefined ? undefined : await this.#earlierUnnamed(id, checked, deadline.deadlineMs);
     if (earlier) return earlier;
     const once = id === undefined ? undefined : onceOf(id, checked);
     for (;;) {
@@ -175,12 +174,12 @@ export class SqlKeys {
       const txn = id ?? own;
       named.txn = txn;
       const keys = await this.#keysOf({ txn, ...checked, ...once });
-      const result = await this.#commit(own, keys, () => until - performance.now(), id, checked);
+      const result = await this.#commit(own, keys, () => deadline.leftMs, id, checked);
       if (result.outcome === "committed") return { ...result, txn };
       if (result.outcome === "aborted" && result.why.code === "repeated") return { outcome: "committed", txn };
       if (result.outcome === "aborted" && result.why.code === "id-reused") throw idReused(txn);
       const backoffMs = backoffAfter(result, checked.batchSize !== undefined);
-      if (performance.now() + backoffMs + PAUSE_MS >= until) return { ...result, txn };
+      if (backoffMs + PAUSE_MS >= deadline.leftMs) return { ...result, txn };
       await sleep(backoffMs);
     }
   }

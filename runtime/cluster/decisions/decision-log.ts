@@ -11,13 +11,14 @@ import { AyesError } from "../../api/errors.js";
 import type { Doubt } from "../../api/in-doubt.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import type { Decision, Ending } from "../../api/participants.js";
+import { Deadline } from "../../async/deadline.js";
 import { timeOf } from "../../encoding/ids.js";
 import { positionIn, positionText } from "../../encoding/positions.js";
 import { type KnownPromises, withStoreDoubts } from "../../participants/recovery/in-doubt-list.js";
 import type { StoreReports } from "../../participants/recovery/reports.js";
 import { checkReports, checkSteps, checkTxns } from "../../validation/decisions.js";
 import { mustBe } from "../../validation/expectations.js";
-import { type CheckedTransaction, checkId } from "../../validation/transactions.js";
+import { type CheckedTransaction, checkId, checkTransaction } from "../../validation/transactions.js";
 import type { Awaited, StoreClaims } from "../commit/last-resource-decisions.js";
 import { type Ask, questionFor, rowPages } from "../reads/row-pages.js";
 import { lineOf } from "../tracing/participant-steps.js";
@@ -39,7 +40,7 @@ type DecisionsOptions = {
   /** Runs a transaction under a new id. */
   run(transaction: Omit<CheckedTransaction, "id">): Promise<Result>;
   runner: {
-    check(operations: readonly Operation[], options: TransactOptions): CheckedTransaction;
+    complete(transaction: CheckedTransaction): CheckedTransaction;
     foresee(transaction: CheckedTransaction): Promise<void>;
     withdraw(txn: string): void;
   };
@@ -59,7 +60,7 @@ export class DecisionService implements Decisions {
   async foresee(operations: readonly Operation[], options: TransactOptions): Promise<void> {
     const { runner, checkOpen } = this.#options;
     checkOpen();
-    await runner.foresee(runner.check(operations, options));
+    await runner.foresee(runner.complete(checkTransaction(operations, options)));
   }
 
   async withdraw(txn: string): Promise<void> {
@@ -179,7 +180,7 @@ export class DecisionService implements Decisions {
   }
 
   #run(operations: ClientOperation[], checks: Check[]): Promise<Result> {
-    return this.#options.run({ protocol: undefined, deadlineMs: PATIENCE_MS, operations, checks });
+    return this.#options.run({ protocol: undefined, deadline: new Deadline(PATIENCE_MS), operations, checks });
   }
 }
 

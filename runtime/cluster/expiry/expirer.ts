@@ -10,14 +10,14 @@ import type { Log } from "../../api/log.js";
 import type { Result } from "../../api/operations.js";
 import { Rounds } from "../../async/background-loop.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
-import { within } from "../../async/deadline.js";
+import { Deadline, within } from "../../async/deadline.js";
 import { type LoopHealth, Outages } from "../../diagnostics/outages.js";
 import { newId } from "../../encoding/ids.js";
 import type { ReadAnswer } from "../../encoding/results.js";
 import type { ReadQuestion } from "../../validation/reads.js";
 import type { ExpiryClock } from "./clock.js";
 
-type Removal = { id: TxnId; protocol: undefined; operations: Expire[]; checks: []; deadlineMs: Millis };
+type Removal = { id: TxnId; protocol: undefined; operations: Expire[]; checks: []; deadline: Deadline };
 
 export type ExpirerOptions = {
   ask(question: ReadQuestion): Promise<ReadAnswer>;
@@ -164,7 +164,7 @@ export class Expirer {
       protocol: undefined,
       operations,
       checks: [],
-      deadlineMs: DEADLINE_MS,
+      deadline: new Deadline(DEADLINE_MS),
     });
     if (result.outcome === "committed") return true;
     const { code } = result.why;

@@ -11,6 +11,7 @@ import type { Shape } from "../../api/cluster/shape.js";
 import { AyesError } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import { FINGERPRINTS } from "../../api/upload-queues.js";
+import { Deadline } from "../../async/deadline.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { messageOf, tryOr } from "../../support/thrown-values.js";
 import type { RowGround } from "../addons.js";
@@ -91,7 +92,13 @@ async function disownUploads({ ask, run }: RowGround): Promise<void> {
   for await (const { entries } of rowPages(ask, prefixRange(hiddenKey([FINGERPRINTS])), PAGE, deadlineMs)) {
     const operations = entries.map(({ key }): ClientOperation => ({ op: "put", key, value: '["original"]' }));
     if (operations.length === 0) return;
-    const result = await run({ id: undefined, protocol: undefined, deadlineMs, operations, checks: [] });
+    const result = await run({
+      id: undefined,
+      protocol: undefined,
+      deadline: new Deadline(deadlineMs),
+      operations,
+      checks: [],
+    });
     if (result.outcome !== "committed") throw AyesError.ofResult(result);
   }
 }

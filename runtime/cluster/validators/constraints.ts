@@ -24,6 +24,7 @@ import { AyesError } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { Key, Result } from "../../api/operations.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
+import { Deadline } from "../../async/deadline.js";
 import { newId } from "../../encoding/ids.js";
 import { shownWhy } from "../../encoding/user-keys.js";
 import {
@@ -156,13 +157,12 @@ export class Constraints implements Constraining<"return"> {
 
   /** Tries again until the deadline, since a change loses against every write of the bound keys that came first. */
   async #change(operations: ClientOperation[], checks: Check[], asked: CheckedChange): Promise<Result> {
-    const end = performance.now() + asked.deadlineMs;
+    const deadline = new Deadline(asked.deadlineMs);
     for (let failures = 1; ; failures += 1) {
-      const deadlineMs = Math.max(1, Math.ceil(end - performance.now()));
-      const result = await this.#options.run({ ...asked, deadlineMs, operations, checks });
+      const result = await this.#options.run({ ...asked, deadline, operations, checks });
       const isLost = result.outcome === "aborted" && result.why.code === "conflict";
       const delayMs = backoffMs(BACKOFF, failures);
-      if (!isLost || performance.now() + delayMs >= end) return result;
+      if (!isLost || delayMs >= deadline.leftMs) return result;
       await sleep(delayMs * (0.5 + Math.random() / 2));
     }
   }

@@ -6,13 +6,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { asAyesError, isTransient, type Why } from "../../api/errors.js";
-import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import type { OutcomeAnswer, Result } from "../../api/operations.js";
 import { CANCELLED, unlessAborted } from "../../async/abort-signals.js";
-import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
-import { shownKey } from "../../encoding/user-keys.js";
-import { checkTransaction } from "../../validation/transactions.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
+import type { CheckedTransaction } from "../../validation/transactions.js";
 import type { Engine } from "../engine.js";
-import { idReused, sqlRecord } from "../idempotency.js";
+import { idReused, type Request, sqlRecord } from "../idempotency.js";
 import { retryBackoffMs } from "../retries.js";
 
 const WRITE_ID = /^([0-9A-Z]{26})\.batch\.\d+$/;
@@ -20,8 +19,8 @@ const WRITE_ID = /^([0-9A-Z]{26})\.batch\.\d+$/;
 /** The reason of the batch may concern another write. */
 export const BATCH_ABORTED: Why = { code: "abandoned", detail: "the write was part of a batch that has aborted" };
 
-export function idInBatch(batch: string, operations: readonly Operation[], checks: readonly Check[] = []): string {
-  return `${batch}.batch.${sqlRecord.encode(checkTransaction(operations, { checks }))}`;
+export function idInBatch(batch: string, write: Request): string {
+  return `${batch}.batch.${sqlRecord.encode(write)}`;
 }
 
 /** The id of the batch, if this is the id of one of its writes. */
@@ -38,34 +37,28 @@ export async function outcomeInBatch(engine: Engine, batch: string, txn: string)
 }
 
 /** Answers a write that is sent again under its id. It writes only after an abort, and only in an engine that lets an aborted id run again. */
-export async function repeatInBatch(
-  engine: Engine,
-  batch: string,
-  operations: readonly Operation[],
-  options: TransactOptions,
-): Promise<Result> {
-  const { id: txn = "", deadlineMs, signal } = checkTransaction(operations, options);
-  if (txn !== idInBatch(batch, operations, options.checks))
+export async function repeatInBatch(engine: Engine, batch: string, write: CheckedTransaction): Promise<Result> {
+  const { id: txn = "", signal } = write;
+  if (txn !== idInBatch(batch, write))
     return { outcome: "aborted", txn, why: { ...idReused(txn).why, detail: "the id belongs to a different write" } };
-  const deadline = new Deadline(deadlineMs);
-  const ended = await unlessAborted(signal, resolveBatch(engine, batch, operations, deadline), () => CANCELLED);
+  const ended = await unlessAborted(signal, resolveBatch(engine, batch, write), () => CANCELLED);
   if (ended === "committed") return { outcome: ended, txn: batch };
   if (ended !== "aborted") return { outcome: "unknown", txn, why: ended };
   if (!engine.capabilities.forgetsAborts) return { outcome: ended, txn, why: BATCH_ABORTED };
-  return engine.transact(operations, { ...options, deadlineMs: deadline.deadlineMs });
+  return engine.commit(write);
 }
 
-/** Waits for the outcome of a batch, or resolves with the reason why it is still unknown. `operations` are those of one of its writes. */
-export async function resolveBatch(
+/** Waits for the outcome of the batch of this write, or resolves with the reason why it is still unknown. */
+async function resolveBatch(
   engine: Engine,
   batch: string,
-  operations: readonly Operation[],
-  deadline: Deadline,
+  write: CheckedTransaction,
 ): Promise<"committed" | "aborted" | Why> {
+  const { deadline } = write;
   const lookUp = async (): Promise<"committed" | "aborted" | Why> => {
     const { outcome } = await engine.outcome(batch);
     if (outcome === "committed" || outcome === "aborted") return outcome;
-    if (outcome === "not-found") await ruleOut(engine, batch, operations, deadline);
+    if (outcome === "not-found") await ruleOut(engine, batch, write);
     return { code: outcome === "expired" ? outcome : "blocked" };
   };
   for (let tries = 1; ; tries += 1) {
@@ -81,11 +74,8 @@ export async function resolveBatch(
 }
 
 /** A batch that the cluster has not seen could still arrive. A transaction that can only abort uses up its id. */
-function ruleOut(engine: Engine, id: string, operations: readonly Operation[], deadline: Deadline): Promise<Result> {
-  const key = shownKey(checkTransaction(operations).operations[0]?.key ?? "");
-  const checks: Check[] = [
-    { key, is: "exists" },
-    { key, is: "absent" },
-  ];
-  return engine.transact([{ op: "del", key }], { id, checks, deadlineMs: deadline.deadlineMs });
+function ruleOut(engine: Engine, id: string, { operations, deadline }: CheckedTransaction): Promise<Result> {
+  const key = operations[0]?.key ?? "";
+  const checks = (["exists", "absent"] as const).map((is) => ({ key, is }));
+  return engine.commit({ operations: [{ op: "del", key }], checks, id, protocol: undefined, deadline });
 }

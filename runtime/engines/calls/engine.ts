@@ -7,8 +7,10 @@ import { handled } from "../../async/handled-promises.js";
 import type { Capabilities, ClusterAdmin, ClusterEngine, Engine } from "../engine.js";
 import { type Method, type Parts, partsFrom } from "./table.js";
 
-/** The calls that are not one request with one response. */
-type Streams = Pick<Cluster, "close" | "backup"> & Pick<Cluster["tracing"], "observe" | "record">;
+/** The calls that the table does not pass on as they are. */
+type Streams = Pick<Engine, "commit"> &
+  Pick<Cluster, "close" | "backup"> &
+  Pick<Cluster["tracing"], "observe" | "record">;
 
 export class DelegatingEngine implements ClusterEngine {
   readonly name: string = "a cluster";
@@ -17,13 +19,13 @@ export class DelegatingEngine implements ClusterEngine {
   readonly admin: ClusterAdmin;
   protocol: ClusterEngine["protocol"];
   readonly snapshot: Engine["snapshot"];
-  readonly transact: Engine["transact"];
+  readonly commit: Engine["commit"];
   readonly changes: Engine["changes"];
   readonly outcome: Engine["outcome"];
   readonly close: Engine["close"];
 
-  constructor(parts: Parts, { close, backup, observe, record }: Streams, own: Partial<Capabilities> = {}) {
-    const { snapshot, transact, changes, outcome, count, keys: listKeys, ...others } = parts.cluster;
+  constructor(parts: Parts, { commit, close, backup, observe, record }: Streams, own: Partial<Capabilities> = {}) {
+    const { snapshot, transact: _, changes, outcome, count, keys: listKeys, ...others } = parts.cluster;
     const { constraints, constrain, unconstrain, ...admin } = others;
     const { traffic: files, turns, folders, decisions, nodes } = parts;
     const constraining = { constraints, constrain, unconstrain };
@@ -32,7 +34,7 @@ export class DelegatingEngine implements ClusterEngine {
     this.doubt = parts.doubt;
     this.admin = { ...admin, folders, decisions, nodes, tracing, backup, share };
     this.snapshot = (query, options) => snapshot(query, options);
-    this.transact = transact;
+    this.commit = commit;
     this.changes = changes;
     this.outcome = outcome;
     this.close = close;
@@ -49,7 +51,7 @@ export function partialEngine(
 ): ClusterEngine {
   const parts = partsFrom((method, args) => handled(Reflect.apply(calls[method] ?? refuse, undefined, args)));
   const never = () => () => undefined;
-  return new DelegatingEngine(parts, { ...streams, observe: never, record: never });
+  return new DelegatingEngine(parts, { ...streams, commit: refuse, observe: never, record: never });
 }
 
 function share(): never {

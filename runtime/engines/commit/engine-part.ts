@@ -10,6 +10,7 @@ import type { Coordinator } from "../../participants/coordinator.js";
 import type { Member } from "../../participants/member.js";
 import type { Ended, Voter } from "../../participants/two-phase-commit.js";
 import { compact } from "../../support/defined-properties.js";
+import { checkTransaction } from "../../validation/transactions.js";
 import type { Engine } from "../engine.js";
 
 /** The keys and folders of a transaction function that has returned. */
@@ -18,8 +19,8 @@ export type AttemptKeys = {
   options: { checks: readonly Check[] } & Pick<TransactOptions, "protocol">;
   /** The attached folders. They vote with the participants. */
   folders: readonly Voter[];
-  /** The engine's `transact`, which adds the rows of the folders. */
-  send: Engine["transact"];
+  /** Sends a transaction once, with the rows of the folders. */
+  send: Engine["commit"];
   leftMs(): number;
   /** Commits without an entry in the decision log. */
   commitAlone(): Promise<Ended>;
@@ -101,7 +102,7 @@ export class EnginePart {
     const { operations, send, leftMs } = this.#keys;
     let result: Result | undefined;
     try {
-      result = ofFreshId(await send(operations, { ...options, deadlineMs: leftMs() }));
+      result = ofFreshId(await send(checkTransaction(operations, { ...options, deadlineMs: leftMs() })));
       return result;
     } finally {
       if (result?.outcome !== "committed") this.#coordinator.giveBack(forget);

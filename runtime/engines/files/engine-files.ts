@@ -3,12 +3,13 @@
 import { pathIn } from "../../../actors/data/file.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
-import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import type { Result } from "../../api/operations.js";
 import { Semaphore } from "../../async/semaphore.js";
 import { Outages } from "../../diagnostics/outages.js";
 import type { LimitedTraffic } from "../../encoding/file-sources.js";
 import type { Branches } from "../../participants/branches.js";
-import { checkWithoutProtocol, type Engine, type FunctionFiles } from "../engine.js";
+import { type CheckedTransaction, withContents } from "../../validation/transactions.js";
+import type { Engine, FunctionFiles } from "../engine.js";
 import { compareWithCommit } from "../released-content.js";
 import { flawOf } from "../retries.js";
 import type { FileBackend } from "./backend.js";
@@ -83,16 +84,14 @@ export class EngineFiles {
     };
   }
 
-  /** Checks a transaction, and passes it to `commit` with the vote on its files. */
-  commit(
-    operations: readonly Operation[],
-    options: TransactOptions | undefined,
-    commit: (checked: FileTransaction) => Promise<Result>,
-  ): Promise<Result> {
+  /** Passes a transaction to `commit` with its staged contents and the vote on its files. */
+  commit(given: CheckedTransaction, commit: (checked: FileTransaction) => Promise<Result>): Promise<Result> {
+    if (given.protocol !== undefined)
+      throw new AyesError("invalid", `the protocol option applies only to clusters, not to ${this.#engine.name}`);
     const staged = new Map<string, StagedUpload & { placement: Placement }>();
     let checked: FileTransaction;
     try {
-      checked = checkWithoutProtocol(this.#engine, operations, options, (id) => {
+      checked = withContents(given, (id) => {
         const content = this.#transfers.uploads.contentOf(id);
         // Chunks in the branch have no header, so only the marks of this commit let the collector find them.
         if (staged.get(content.digest)?.isInBranch) return content;
@@ -102,9 +101,9 @@ export class EngineFiles {
         return content;
       });
     } catch (error) {
-      return this.#earlier(options?.id, error, (txn) =>
-        compareWithCommit(this.#engine, txn, operations, (contentOf) => {
-          const repeated = checkWithoutProtocol(this.#engine, operations, options, contentOf);
+      return this.#earlier(given.id, error, (txn) =>
+        compareWithCommit(this.#engine, txn, given, (contentOf) => {
+          const repeated = withContents(given, contentOf);
           return commit({ ...repeated, files: new FileVote(repeated.operations, new Map()) });
         }),
       );

@@ -5,19 +5,28 @@ import type { Value as CoreValue } from "../../../actors/transaction.js";
 import type { Ballot } from "../../api/cluster/ballots.js";
 import type { ReplaceOptions } from "../../api/cluster/nodes.js";
 import { AyesError } from "../../api/errors.js";
+import { LIMITS } from "../../api/limits.js";
 import type { Key, TransactOptions, Value } from "../../api/operations.js";
 import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { shownKey } from "../../encoding/user-keys.js";
-import { decodeValue, encodeValue, UNDECODED } from "../../encoding/values.js";
+import { decodeValue, Encoded, encodeValue, UNDECODED } from "../../encoding/values.js";
 import { compact } from "../../support/defined-properties.js";
 import { checkChangeOptions, checkKinds, checkRequiredPrefix, checkRules } from "../../validation/constraints.js";
+import { shownOperation } from "../../validation/file-operations.js";
 import { checkResolveOptions, userName } from "../../validation/heuristic-decisions.js";
 import { checkPrefix } from "../../validation/keys.js";
+import { checkInteger } from "../../validation/numbers.js";
 import { checkSnapshot, scanOf } from "../../validation/reads.js";
 import { checkForce, checkLimit, checkNode, checkPlan, checkReadOptions } from "../../validation/requests.js";
 import { checkTraceQuery } from "../../validation/traces.js";
-import { BATCH_SIZE, checkId, OPTION_FIELDS, requireObject } from "../../validation/transactions.js";
+import {
+  type CheckedTransaction,
+  checkId,
+  checkTransaction,
+  OPTION_FIELDS,
+  requireObject,
+} from "../../validation/transactions.js";
 import { checkRule } from "../../validation/validators.js";
 import { checkChanges } from "../../validation/watches.js";
 import { type ArgumentKind, CALLS, type Method } from "../calls/table.js";
@@ -50,8 +59,8 @@ const ARGUMENTS: Record<ArgumentKind, Crossing> = {
   snapshotOptions: { write: checkReadOptions, read: readSnapshotOptions },
   short: { write: () => true, read: requireShort },
   changesQuery: { write: writeChangesQuery, read: asGiven },
-  // Limits hold for a transaction as a whole, so the link's client checks both together before they cross.
-  operations: { write: asGiven, read: readEntries },
+  // Limits hold for a transaction as a whole, so each end checks both together.
+  operations: { write: asGiven, read: (operations) => readEntries(operations, "operations") },
   transactOptions: { write: asGiven, read: readTransactOptions },
   crashPlan: checked(checkPlan),
   rule: { write: writeRule, read: checkRule },
@@ -79,7 +88,7 @@ const ANSWERS: { readonly [Name in Method]?: Crossing } = {
   changes: { write: (page) => convertChanges(page, encode), read: (page) => convertChanges(page, decode) },
   ballots: {
     write: (ballots) => convertBallots(ballots, (entry) => ("value" in entry ? encode(entry) : entry)),
-    read: (ballots) => convertBallots(ballots, readEntry),
+    read: (ballots) => convertBallots(ballots, (entry) => readEntry(entry)),
   },
 };
 
@@ -110,7 +119,7 @@ function writeQuery(query: unknown): unknown {
 function readQuery(query: unknown): SnapshotQuery {
   const record = requireObject(query, "the query");
   if (Array.isArray(record.keys)) record.keys = record.keys.map(readKey);
-  if (record.held !== undefined) record.held = readEntries(record.held);
+  if (record.held !== undefined) record.held = readEntries(record.held, "held");
   return record;
 }
 
@@ -138,10 +147,27 @@ function writeRule(rule: unknown): unknown {
   throw new AyesError("invalid", detail, { next });
 }
 
+/** The arguments of `transact` and `foresee`. Only the cluster knows what was staged, so operations on files cross in their public form. */
+export function writeTransaction(transaction: CheckedTransaction, id: string | undefined = transaction.id): unknown[] {
+  const { staged, checks, protocol, deadline, retry, decision, batchSize } = transaction;
+  const operations = transaction.operations.map((operation) => {
+    const [ofFile, content] = [shownOperation(operation), staged?.get(operation.key)];
+    return content ? { ...ofFile, content } : (ofFile ?? operation);
+  });
+  return [operations, compact({ id, protocol, deadlineMs: deadline.deadlineMs, checks, retry, decision, batchSize })];
+}
+
+/** Checks the arguments of `transact` that have crossed. */
+export function readTransaction([operations, options = {}]: readonly unknown[]): CheckedTransaction {
+  const { batchSize, ...how } = requireObject(options, "the options");
+  const checked = checkTransaction(readEntries(operations, "operations"), readTransactOptions(how));
+  if (batchSize) checked.batchSize = checkInteger(batchSize, "batchSize", 2, LIMITS.checks);
+  return checked;
+}
+
 function readTransactOptions(options: unknown = {}): TransactOptions {
-  const { batchSize, ...record } = requireObject(options, "the options");
-  if (record.checks !== undefined) record.checks = readEntries(record.checks);
-  return requireObject(batchSize ? { ...record, [BATCH_SIZE]: batchSize } : record, "the options", OPTION_FIELDS);
+  const record = requireObject(options, "the options", OPTION_FIELDS);
+  return { ...record, checks: readEntries(record.checks, "checks") } as TransactOptions;
 }
 
 /** A value of a caller from the text or bytes that crossed. */
@@ -161,14 +187,20 @@ function readKey(key: unknown): Key {
 }
 
 /** Operations or checks of a caller from those that crossed. What is no list is left to fail later. */
-function readEntries(entries: unknown): unknown {
-  return Array.isArray(entries) ? entries.map(readEntry) : entries;
+function readEntries(entries: unknown, name: string): unknown {
+  if (!Array.isArray(entries)) return entries;
+  // Only one value at a time is in memory in its parsed form, which can take many times the size of its text.
+  const validated = (value: unknown, index: number): Encoded => {
+    const encoded = encodeValue(readValue(value), `${name}[${index}].value`);
+    return new Encoded(encoded === value ? (value as CoreValue) : encoded);
+  };
+  return entries.map((entry, index) => readEntry(entry, (value) => validated(value, index)));
 }
 
-function readEntry(entry: unknown): unknown {
+function readEntry(entry: unknown, read: (value: unknown) => unknown = readValue): unknown {
   if (typeof entry !== "object" || entry === null || Array.isArray(entry)) return entry;
   if ("key" in entry) entry.key = readKey(entry.key);
-  if ("value" in entry) entry.value = readValue(entry.value);
+  if ("value" in entry) entry.value = read(entry.value);
   return entry;
 }
 

@@ -5,19 +5,16 @@ import type { ConnectOptions } from "../../api/connect-options.js";
 import { ERRORS } from "../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../../api/limits.js";
-import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import type { Result } from "../../api/operations.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
-import { Deadline } from "../../async/deadline.js";
-import { underFreshId } from "../../encoding/results.js";
+import { ofFreshId } from "../../encoding/results.js";
 import { messageOf } from "../../support/thrown-values.js";
-import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
-import { checkTransaction } from "../../validation/transactions.js";
+import { type CheckedTransaction, checkTransaction } from "../../validation/transactions.js";
 import { DelegatingEngine } from "../calls/engine.js";
 import { type Method, type Parts, partsFrom, rowOf } from "../calls/table.js";
 import type { ClusterEngine } from "../engine.js";
-import { isBeingRepaired, Retries } from "../retries.js";
-import { readAnswer, writeArguments } from "./arguments.js";
+import { readAnswer, writeArguments, writeTransaction } from "./arguments.js";
 import { LinkCalls } from "./connection.js";
 import { dialPatiently, parseUrl } from "./dial.js";
 import { LiveCoordinators } from "./live-coordinators.js";
@@ -59,7 +56,9 @@ async function refuseUnsupported(calls: LinkCalls, { origin }: URL): Promise<voi
 export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
   constructor(calls: LinkCalls, commitDelayMs: number) {
     const parts = partsOver(calls);
+    const coordinators = new LiveCoordinators(parts.cluster.status, () => calls.newId());
     const streams = {
+      commit: (transaction: CheckedTransaction) => commit(calls, coordinators, transaction),
       backup: () => piecesOf(parts.backups),
       observe: () => onlyEmbedded("observe", "GET /v1/live"),
       record: () => onlyEmbedded("record", "POST /v1/recording"),
@@ -68,6 +67,7 @@ export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
     super(parts, streams, {
       commitDelayMs,
       maxBatchEntries: () => LIMITS.lightOperations,
+      outlookOf: (failed, transaction) => coordinators.outlookOf(failed, transaction),
       jobCalls: parts.jobs,
     });
   }
@@ -75,18 +75,9 @@ export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
 
 function partsOver(calls: LinkCalls): Parts {
   const parts = partsFrom((method, args) => ask(calls, method, args));
-  const { status, changes, count } = parts.cluster;
-  const coordinators = new LiveCoordinators(status, () => calls.newId());
-  const retries = new Retries(async (node) => {
-    // Without a status there is no other try.
-    const seen = await coordinators.check();
-    // In an up-set the next try does not need this node.
-    if (seen?.membership === "up-set" || isBeingRepaired(node, seen?.tasks)) return undefined;
-    return seen?.nodes.find(({ id }) => id === node)?.state;
-  });
+  const { changes, count } = parts.cluster;
   const cluster: Parts["cluster"] = {
     ...parts.cluster,
-    transact: (operations, options) => retries.run((how) => transact(calls, coordinators, operations, how), options),
     changes: (query) => changesOf(calls, changes, query),
     count: (prefix, options) =>
       count(prefix, options).catch((error: unknown) => {
@@ -97,8 +88,7 @@ function partsOver(calls: LinkCalls): Parts {
   const decisions: Parts["decisions"] = {
     ...parts.decisions,
     foresee: async (operations, options) => {
-      const { crossing, how } = crossingOf(operations, options);
-      await ask(calls, "foresee", [crossing, how]);
+      await ask(calls, "foresee", writeTransaction(checkTransaction(operations, options)));
     },
   };
   return { ...parts, cluster, decisions, traffic: withWindows(parts.traffic) };
@@ -126,48 +116,22 @@ function refuseOlder(error: unknown): never {
   throw new AyesError("other-version", detail, { next: "upgrade the server" });
 }
 
-async function transact(
+async function commit(
   calls: LinkCalls,
   coordinators: LiveCoordinators,
-  operations: readonly Operation[],
-  options: TransactOptions | undefined,
+  transaction: CheckedTransaction,
 ): Promise<Result> {
-  const { crossing, how, signal } = crossingOf(operations, options);
-  const runAs = (txn: string) =>
-    commitUnlessAborted(
-      { id: how.id, signal },
-      () => txn,
-      () => sendAs(txn),
-    );
-  const sendAs = async (txn: string): Promise<Result> => {
+  const txn = transaction.id ?? coordinators.newId();
+  const send = async (): Promise<Result> => {
     try {
-      const asked = options?.retry === false ? { ...how, id: txn, retry: false } : { ...how, id: txn };
-      return (await ask(calls, "transact", [crossing, asked], signal)) as Result;
+      return (await ask(calls, "transact", writeTransaction(transaction, txn), transaction.signal)) as Result;
     } catch (error) {
       if (!(error instanceof AyesError) || ERRORS[error.code].class !== "unknown") throw error;
       return { outcome: "unknown", txn, why: error.why };
     }
   };
-  if (how.id !== undefined) return runAs(how.id);
-
-  const deadline = new Deadline(how.deadlineMs);
-  const run = (): Promise<Result> => underFreshId(() => runAs(coordinators.newId()));
-  const result = await run();
-  if (result.outcome === "committed") return result;
-  // `open` would have chosen another coordinator at once, so this happens with `retry: false`, too.
-  if (!(await coordinators.mayReroute(result, deadline.patienceMs())) || deadline.patienceMs() <= 0) return result;
-  how.deadlineMs = deadline.deadlineMs;
-  return run();
-}
-
-/** Checks a transaction. Only the cluster knows what was staged, so operations on files cross as they were given. */
-function crossingOf(operations: readonly Operation[], options: TransactOptions | undefined) {
-  const { operations: checked, signal, ...how } = checkTransaction(operations, options, SOMETHING_STAGED);
-  const crossing = checked.map((operation, index) => {
-    const given = operations[index] as Operation;
-    return isFileOperation(given) ? given : operation;
-  });
-  return { crossing, how, signal };
+  const result = await commitUnlessAborted(transaction, () => txn, send);
+  return transaction.id === undefined ? ofFreshId(result) : result;
 }
 
 /** A cluster that closes may be back soon: only a connection that was closed here is over. */

@@ -2,8 +2,10 @@
 
 import { homeOf, type NodeId, type TxnId } from "../../../actors/transaction.js";
 import type { Status } from "../../api/cluster/status.js";
-import type { Result } from "../../api/operations.js";
 import { within } from "../../async/deadline.js";
+import type { CheckedTransaction } from "../../validation/transactions.js";
+import type { Failed, NodeOutlook } from "../engine.js";
+import { isBeingRepaired, staysDown } from "../retries.js";
 
 /** How often a client that avoids a coordinator checks whether it is back. */
 const RECHECK_MS = 1000;
@@ -24,18 +26,30 @@ export class LiveCoordinators {
   }
 
   newId(): TxnId {
-    if (this.#avoided.length > 0 && performance.now() - this.#checkedAt > RECHECK_MS) void this.check();
+    if (this.#avoided.length > 0 && performance.now() - this.#checkedAt > RECHECK_MS) void this.#check();
     let id = this.#newId();
     while (this.#avoids(id)) id = this.#newId();
     return id;
   }
 
+  /** It asks the server only if another attempt can follow. */
+  async outlookOf(failed: Failed, { id, retry, deadline }: CheckedTransaction): Promise<NodeOutlook> {
+    if (id === undefined && (await this.#mayReroute(failed, deadline.patienceMs()))) return "avoided";
+    const { code, node = "" } = failed.why;
+    const mayFollow =
+      retry !== false && (id === undefined || failed.outcome === "unknown") && deadline.patienceMs() > 0;
+    const seen = code === "unavailable" && mayFollow ? await this.#check() : undefined;
+    // Among in-sync replicas, the next attempt does not need this node.
+    if (!seen || seen.membership === "up-set" || isBeingRepaired(node, seen.tasks)) return undefined;
+    return staysDown(seen.nodes.find(({ id }) => id === node)?.state) ? "stays-down" : undefined;
+  }
+
   /** Whether a transaction has aborted for lack of its coordinator, while another coordinator is up. */
-  async mayReroute(result: Exclude<Result, { outcome: "committed" }>, withinMs: number): Promise<boolean> {
+  async #mayReroute(result: Failed, withinMs: number): Promise<boolean> {
     const { code, node } = result.why;
     if (node === undefined || (code !== "unavailable" && code !== "timeout")) return false;
     if (this.#all && (this.#all.length < 2 || !this.#all.includes(node))) return false;
-    const checked = this.#avoided.includes(node) ? undefined : this.check();
+    const checked = this.#avoided.includes(node) ? undefined : this.#check();
     // After an unknown outcome or a timeout, only later transactions use another coordinator.
     if (result.outcome !== "aborted" || code !== "unavailable") return false;
     if (checked) await within(withinMs, checked);
@@ -43,7 +57,7 @@ export class LiveCoordinators {
   }
 
   /** A status lists all open transactions, so the writes that fail together share one. Undefined if the server gives none. */
-  check(): Promise<Status | undefined> {
+  #check(): Promise<Status | undefined> {
     this.#checking ??= this.#status()
       .then((status) => this.#note(status))
       .catch(() => undefined)

@@ -7,15 +7,15 @@ import type { Duplex } from "node:stream";
 import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
-import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import type { Result, TransactOptions } from "../../api/operations.js";
 import { poll } from "../../async/polling.js";
 import { CHUNK_BYTES } from "../../encoding/file-contents.js";
 import { newProgram } from "../../encoding/ids.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import { type Parts, partsOf, perform } from "../../engines/calls/table.js";
+import type { Engine } from "../../engines/engine.js";
 import { ArrivingSends } from "../../engines/first-sends.js";
-import { GENERATED_ID } from "../../engines/idempotency.js";
-import { readArguments, requireShort, writeAnswer } from "../../engines/remote/arguments.js";
+import { readArguments, readTransaction, requireShort, writeAnswer } from "../../engines/remote/arguments.js";
 import {
   BACKLOG_BYTES,
   FAREWELL,
@@ -33,6 +33,7 @@ import {
 } from "../../engines/remote/wire-format.js";
 import { encodeFrame, FrameReader } from "../../network/frames.js";
 import { VERSION as RELEASE } from "../../support/version.js";
+import { writerOf } from "../../transactions/store.js";
 import { textbookOn } from "../../transactions/textbook.js";
 import { ConnectionResources } from "./connection-resources.js";
 import { errorForClient } from "./incidents.js";
@@ -63,6 +64,7 @@ export class ServedLink {
   readonly #name = newProgram();
   readonly #sends = new ArrivingSends(this.#name);
   readonly #parts: Parts;
+  readonly #engine: Engine;
   readonly #reader = new FrameReader();
   readonly #resources: ConnectionResources;
   readonly #jobs: ServedJobs;
@@ -84,6 +86,7 @@ export class ServedLink {
 
   constructor(socket: Duplex, head: Buffer, cluster: ReturningCluster, { name, delayMs, grant }: Served) {
     this.#socket = socket;
+    this.#engine = writerOf(cluster).engine;
     this.#resources = new ConnectionResources(cluster);
     this.#jobs = new ServedJobs(cluster, grant);
     const { backups, decisions } = this.#resources;
@@ -236,17 +239,14 @@ export class ServedLink {
     if (method === "snapshot" && args.length === 2) this.#isSupported = false;
     if (!this.#isSupported) this.#jobs.leave();
     requireShort(this.#isSupported);
-    const read = readArguments(method, args);
-    if (method === "transact") return this.#transact(read[0] as Operation[], read[1] as TransactOptions);
-    return writeAnswer(method, await perform(this.#parts, method, read));
+    if (method === "transact") return this.#commit(args);
+    return writeAnswer(method, await perform(this.#parts, method, readArguments(method, args)));
   }
 
-  #transact(operations: readonly Operation[], options: TransactOptions): Promise<Result> {
-    return this.#sends.receive(typeof options.id === "string" ? options.id : "", (isFirst) => {
-      // The client takes a refusal of a new id for an abort. That would be wrong if the server had sent the id before.
-      if (isFirst) options.retry = false;
-      return this.#parts.cluster.transact(operations, Object.assign(options, { [GENERATED_ID]: true }));
-    });
+  /** The client has ordered and batched its writes, and sends them again itself. The engine checks the rights. */
+  #commit(args: readonly unknown[]): Promise<Result> {
+    const { id } = Object(args[1]) as TransactOptions;
+    return this.#sends.receive(typeof id === "string" ? id : "", () => this.#engine.commit(readTransaction(args)));
   }
 
   /** Sends the replies that become ready together in one write, and before the messages to the nodes, for which no client waits. */

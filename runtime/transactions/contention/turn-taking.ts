@@ -6,11 +6,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileKey } from "../../../actors/data/file.js";
 import { FIRST_KEY, isHiddenKey, isWithin } from "../../../actors/data/key-order.js";
-import type { KeyRange } from "../../../actors/transaction.js";
+import type { ClientOperation, KeyRange } from "../../../actors/transaction.js";
 import type { JobCapabilities } from "../../addons/jobs/capabilities.js";
 import type { Place, Turns } from "../../api/cluster/turns.js";
 import { asAyesError, type Why } from "../../api/errors.js";
-import type { Check, Key, Operation, Range, Result, Value } from "../../api/operations.js";
+import type { Check, Key, Operation, Range, Value } from "../../api/operations.js";
 import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { Admission } from "../../async/admission.js";
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
@@ -19,7 +19,6 @@ import { coreKey, coreRange, shownRange, shownSubject } from "../../encoding/use
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import type { Capabilities, Engine, TurnLock } from "../../engines/engine.js";
 import { HotKeys } from "../../engines/hot-keys.js";
-import { isAbout, retryBackoffMs } from "../../engines/retries.js";
 import { isFileOperation } from "../../validation/file-operations.js";
 import { checkKey } from "../../validation/keys.js";
 import type { Wanted } from "../read-set.js";
@@ -27,6 +26,8 @@ import { CommitTurn } from "./commit-turn.js";
 
 /** Turns in the program that has the cluster open pass on what a function has written, which need not be read then. */
 type OwnTurns = Pick<TurnService, "left" | "distrust" | "end">;
+
+type Written = Operation | ClientOperation;
 
 /** How a wait for a turn has failed. A server gives no turns to a token that is limited to some keys. */
 type Failure = "no-turns" | "too-many" | undefined;
@@ -54,7 +55,7 @@ export class TurnTaking {
   readonly #since = performance.now();
   #held: { keys: string[]; shares: readonly string[]; ticket: string; since: number } | undefined;
   /** What the function has last tried to commit. */
-  #operations: readonly Operation[] | undefined;
+  #operations: readonly Written[] | undefined;
   /** The ranges that the function has scanned in its last failed attempt. */
   #ranges: ReadonlyMap<string, KeyRange> | undefined;
   /** The reason that `enter` has last given. The function has not lost that key, so the reason does not keep the key hot. */
@@ -110,14 +111,14 @@ export class TurnTaking {
    * or range that it has read will have changed when the turn comes. Without hot keys there is nothing to wait for.
    */
   enter(
-    operations: readonly Operation[],
+    operations: readonly Written[],
     checks: readonly Check[],
     patienceMs: number,
     attempt?: { readonly reads: Wanted },
   ): Why | undefined | Promise<undefined> {
     this.#operations = operations;
     if (this.#held || this.#failure === "no-turns" || this.#hot.isEmpty) return undefined;
-    const isHot = (one: Operation | Check) => this.#hot.has(subjectOf(one) ?? "");
+    const isHot = (one: Written | Check) => this.#hot.has(subjectOf(one) ?? "");
     // No reason names a hidden key, so a retry could not wait for its turn there. It would be refused until the key has cooled.
     const read = checks.find((check) => isHot(check) && !isHiddenKey(subjectOf(check) ?? ""));
     this.#refusal = read && { code: "conflict", ...shownSubject(subjectOf(read)) };
@@ -133,23 +134,11 @@ export class TurnTaking {
     return this.#take(written, Math.min(patienceMs, TURN_MS), use).then(() => undefined);
   }
 
-  /**
-   * Sends a commit, and again for as long as it loses a key that it only writes: nothing that was read is wrong then. Each time it
-   * has to be another transaction.
-   */
-  async send(commit: () => Promise<Result>, checks: readonly Check[], patienceMs: () => number): Promise<Result> {
-    for (let tries = 1; ; tries += 1) {
-      const result = await commit();
-      if (result.outcome !== "aborted" || result.why.code !== "conflict") return result;
-      const [keys, pause] = [keysIn(result.why), retryBackoffMs(tries)];
-      const isLost = (check: Check): boolean =>
-        isAbout(check, result.why) || ("range" in check && keys.some((key) => isWithin(key, coreRange(check.range))));
-      if (checks.some(isLost) || pause >= patienceMs()) return result;
-      // When its turn does not come, there is still time to try without.
-      if (!this.#hasTurn()) await this.#waitFor(keys, pause, patienceMs() / 2, false);
-      else await sleep(this.#hasTurn(keys) ? tries : pause);
-      if (patienceMs() <= 0) return result;
-    }
+  /** Waits before a commit is sent again that has lost a key which it only writes. If its turn does not come, it still has time to try without. */
+  async awaitTurn(why: Why, tries: number, backoffMs: number, patienceMs: number): Promise<void> {
+    const keys = keysIn(why);
+    if (!this.#hasTurn()) await this.#waitFor(keys, backoffMs, patienceMs / 2, false);
+    else await sleep(this.#hasTurn(keys) ? tries : backoffMs);
   }
 
   /**
@@ -357,7 +346,7 @@ export function keysIn({ code, key, file }: Why): string[] {
 }
 
 /** The key that an operation or a check is about, as the core has it; that of its file; undefined for a range. */
-export function subjectOf(about: Operation | Check): string | undefined {
+export function subjectOf(about: Written | Check): string | undefined {
   if ("key" in about) return coreKey(about.key);
   if ("op" in about && isFileOperation(about)) return fileKey(about.path);
   return "path" in about ? fileKey(about.path) : undefined;

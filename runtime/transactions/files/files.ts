@@ -27,10 +27,17 @@ import { Source } from "../../encoding/source.js";
 import { copyOfArgument } from "../../support/copied-arguments.js";
 import { noFile } from "../../validation/file-paths.js";
 import { requireOptions, requireRecord } from "../../validation/options.js";
-import { asArgument, checkOperations, OPTION_FIELDS, requireFields } from "../../validation/transactions.js";
-import type { WriteOrder } from "../contention/write-order.js";
+import {
+  asArgument,
+  checkOperations,
+  checkTransaction,
+  OPTION_FIELDS,
+  requireFields,
+} from "../../validation/transactions.js";
 import { enclosingAttempt } from "../outer-calls.js";
 import { pageOfOneSnapshot } from "../scans.js";
+import type { Origin } from "../writes/write.js";
+import type { Writer } from "../writes/writer.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
 import { readingOf } from "./reading.js";
 
@@ -45,11 +52,13 @@ const PAGE = 1000;
 
 export class ClusterFiles implements Files<"return"> {
   readonly #ground: FileGround;
-  readonly #order: WriteOrder;
+  readonly #writer: Writer;
+  readonly #origin: Origin | undefined;
 
-  constructor(ground: FileGround, order: WriteOrder) {
+  constructor(ground: FileGround, writer: Writer, origin?: Origin) {
     this.#ground = ground;
-    this.#order = order;
+    this.#writer = writer;
+    this.#origin = origin;
   }
 
   async write(
@@ -66,7 +75,7 @@ export class ClusterFiles implements Files<"return"> {
       requireRecord("files.write", options);
       requireFields(how, [...Object.keys(WRITE_FILE_RULES), ...OPTION_FIELDS], "the options");
       const operation = { op: "writeFile", path: checked, ...describedBy({ type, modifiedAt, mode }) } as const;
-      if (isStaged(taken)) return await this.#order.transact([{ ...operation, content: taken }], how);
+      if (isStaged(taken)) return await this.#writer.write(checkTransaction([{ ...operation, content: taken }], how));
       // A mistake in the options must not use up a stream.
       if (!taken.isInMemory) checkOperations([{ ...operation, content: "" }]);
       const upload = async (): Promise<FileOperation> => {
@@ -74,7 +83,7 @@ export class ClusterFiles implements Files<"return"> {
         sent = await sending;
         return { ...operation, content: sent };
       };
-      return await this.#order.transactLater(key, upload, how);
+      return await this.#writer.writeLater(key, upload, how);
     } catch (error) {
       throw sent && asAyesError(error).code === "no-content" ? uploadLost(error) : asArgument(error);
     } finally {
@@ -150,7 +159,9 @@ export class ClusterFiles implements Files<"return"> {
 
   /** Runs an operation that needs this file to exist. Rejects with `not-found` when it does not. */
   async #existing(path: string, operations: FileOperation[], options: TransactOptions): Promise<Result> {
-    const result = await this.#order.transact(operations, options, [{ path, is: "exists" }]);
+    const write = checkTransaction(operations, options ?? undefined);
+    write.checks.push({ key: rowKey(path).key, is: "exists" });
+    const result = await this.#writer.write({ ...write, ownChecks: 1, ...this.#origin });
     const isAbsent = result.outcome === "aborted" && result.why.code === "check-failed" && result.why.file === path;
     // Without checks of the caller, only our own check can have failed. A later write may already have created the file.
     if (isAbsent && (!options.checks?.length || (await this.#isAbsent(path)))) throw noFile(path);

@@ -19,7 +19,7 @@ t.test("it is rounded up", async (t) => {
   }));
   t.match(checkTransaction(puts, { deadlineMs: MS }), {
     operations: [{ ttlMs: 1 }, { expiresAt: 1001 }],
-    deadlineMs: 300_001,
+    deadline: { withinMs: 300_001 },
   });
   t.same(
     ["1.5h", "200.25"].map((text) => durationOf(tokenOf(text), "the time")),

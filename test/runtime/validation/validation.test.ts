@@ -247,7 +247,7 @@ t.test("a transaction as a whole", async (t) => {
   t.match(checkTransaction([], { checks: checks.slice(1), id: "x" }), {
     id: "x",
     protocol: undefined,
-    deadlineMs: 5000,
+    deadline: { withinMs: 5000 },
   });
   const large = "x".repeat(MIB - 100);
   const half = Array.from({ length: 9 }, (_, index) => put(`k${index}`, large));

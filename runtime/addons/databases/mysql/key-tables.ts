@@ -21,6 +21,8 @@ const READ_COMMITTED = ["set transaction isolation level read committed", "start
 
 export class MysqlKeys implements KeyTables {
   readonly dialect: Dialect = DIALECT;
+  /** InnoDB waits for a lock for whole seconds, and MySQL notices their end up to a second late. A write then needs time to commit alone. */
+  readonly minBatchDeadlineMs: number = 3000;
   readonly #server: Server;
   readonly #place: () => Promise<string>;
   readonly #tables = new Lazy(() => this.#make());

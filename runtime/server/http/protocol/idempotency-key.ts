@@ -7,8 +7,8 @@ import type { OutcomeAnswer, TransactOptions } from "../../../api/operations.js"
 import type { ReturningStore } from "../../../api/store.js";
 import { sha256 } from "../../../encoding/file-contents.js";
 import { lacksOnlyCoordinator } from "../../../encoding/results.js";
-import { SENDER } from "../../../engines/batches/batch.js";
-import { FROM_HEADER, type HeaderKey } from "../../../engines/idempotency.js";
+import type { HeaderKey } from "../../../engines/idempotency.js";
+import { type OriginWrites, writesFrom } from "../../../transactions/store.js";
 import type { Request } from "./request.js";
 
 /** The name of the token that a request was sent with. A token that replaces another one under its name keeps its keys. */
@@ -34,11 +34,20 @@ export function idempotencyKeyOf(request: Request): HeaderKey | undefined {
   return keyOfClient(request, isId ? key : sha256(Buffer.from(key, "latin1")).toString("hex"));
 }
 
+/** The writes of one request, and the options for them. */
+export type RequestWrites = { writes: OriginWrites; options: TransactOptions; header: HeaderKey | undefined };
+
 /** An `id` in the request wins over the header. A write without either may share a batch with other writes of its token. */
-export function withIdempotencyKey(request: Request, options: TransactOptions, ignoresChecks = false): TransactOptions {
-  const header = options.id === undefined ? idempotencyKeyOf(request) : undefined;
-  if (!header) return { ...options, ...{ [SENDER]: tokens.get(request.env.incoming) ?? "" } };
-  return { ...options, id: header.key, ...{ [FROM_HEADER]: { ...header, ignoresChecks } } };
+export function writesOf(
+  request: Request,
+  store: ReturningStore,
+  options: TransactOptions,
+  ignoresChecks = false,
+): RequestWrites {
+  const key = options.id === undefined ? idempotencyKeyOf(request) : undefined;
+  const header = key && { ...key, ignoresChecks };
+  const writes = writesFrom(store, { sender: tokens.get(request.env.incoming) ?? "", header });
+  return { writes, options: header ? { ...options, id: header.key } : options, header };
 }
 
 /** The outcome of a transaction id, or else of the request that has used it as an idempotency key. */

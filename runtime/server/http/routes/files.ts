@@ -6,11 +6,10 @@ import type { FileStat, ListFilesQuery, StagedContent } from "../../../api/files
 import type { Result, TransactOptions } from "../../../api/operations.js";
 import { sha256 } from "../../../encoding/file-contents.js";
 import { type Sent, send, stage } from "../../../encoding/file-sources.js";
-import { headerKeyIn } from "../../../engines/idempotency.js";
 import { isStaged } from "../../../transactions/files/files.js";
 import { checkPath } from "../../../validation/file-paths.js";
 import { type Answer, answerToResult, ok } from "../protocol/answers.js";
-import { outcomeOf, unlessUncommitted, withIdempotencyKey } from "../protocol/idempotency-key.js";
+import { outcomeOf, type RequestWrites, unlessUncommitted, writesOf } from "../protocol/idempotency-key.js";
 import {
   checksFor,
   isBare,
@@ -114,16 +113,17 @@ async function read(request: Request, { cluster, patienceMs }: FilesServed, path
 async function write(request: Request, { cluster, bodies }: FilesServed, path: string): Promise<Answer> {
   const { headers } = request.env.incoming;
   const { type, ...declared } = declaredIn(headers);
-  const { conditions, options, found, earlier } = await changeOf(request, cluster, path);
+  const change = await changeOf(request, cluster, path);
+  const { conditions, writes, options, found, earlier } = change;
   // A repeated request finds its own write, which has replaced the file that its precondition names.
   const isRepeated = found !== undefined && found.version === (earlier ?? options.id);
-  const checks = isRepeated ? [] : checksOf(path, { conditions, options, found, earlier });
+  const checks = isRepeated ? [] : checksOf(path, change);
   const { traffic } = cluster;
   const sent = await bodies.take(request.env, (pieces) => send(traffic, pieces, declared));
   try {
     if (isRepeated) return answerToWrite(path, repeatedResult(found, sent, type), { sent, conditions });
     const operation = { op: "writeFile", path, content: sent, ...(type !== undefined && { type }) } as const;
-    const result = await cluster.transact([operation], { ...options, checks });
+    const result = await writes.transact([operation], { ...options, checks });
     return answerToWrite(path, result, { sent, conditions });
   } finally {
     // Without effect if the transaction has taken the upload.
@@ -134,26 +134,26 @@ async function write(request: Request, { cluster, bodies }: FilesServed, path: s
 /** The transaction finds out whether the file exists. */
 async function remove(request: Request, { cluster }: FilesServed, path: string): Promise<Answer> {
   const change = await changeOf(request, cluster, path);
-  const result = await cluster.files.delete(path, { ...change.options, checks: checksOf(path, change) });
+  const result = await change.writes.deleteFile(path, { ...change.options, checks: checksOf(path, change) });
   return answerToChange(path, result, change.conditions);
 }
 
 /** `found` is read only if a precondition needs it. `earlier` is then the transaction that has committed under the idempotency key. */
-type Change = {
+type Change = RequestWrites & {
   conditions: Preconditions;
-  options: TransactOptions;
   found: FileStat | undefined;
   earlier: string | undefined;
 };
 
 async function changeOf(request: Request, cluster: ReturningCluster, path: string): Promise<Change> {
   const conditions = preconditionsIn(request.env.incoming.headers);
-  const options = withIdempotencyKey(request, writeOptionsFrom(queryOf(request, WRITE_FIELDS)), !isBare(conditions));
+  const asked = writesOf(request, cluster, writeOptionsFrom(queryOf(request, WRITE_FIELDS)), !isBare(conditions));
+  const { options } = asked;
   const found = await statFor(cluster, conditions, path, options);
-  const header = needsStat(conditions, options) ? headerKeyIn(options) : undefined;
+  const header = needsStat(conditions, options) ? asked.header : undefined;
   // Three-phase commit works without the coordinator that answers for the key.
   const known = header && (await outcomeOf(cluster, header).catch(unlessUncommitted));
-  return { conditions, options, found, earlier: known?.outcome === "committed" ? known.txn : undefined };
+  return { ...asked, conditions, found, earlier: known?.outcome === "committed" ? known.txn : undefined };
 }
 
 /**

@@ -1,13 +1,13 @@
 /** Routes for single keys: read, put and delete, with the key in the path or, if it may be composite, in the query. */
 
 import { AyesError } from "../../../api/errors.js";
-import type { Expiry, Key, PutOptions, Value } from "../../../api/operations.js";
+import type { Expiry, Key, Value } from "../../../api/operations.js";
 import { reviveValue } from "../../../encoding/values.js";
 import { compact } from "../../../support/defined-properties.js";
 import { checkChoice } from "../../../validation/expectations.js";
 import { answerToRead, answerToResult } from "../protocol/answers.js";
 import { BODY_BYTES, parseText, readBody, readJsonBody } from "../protocol/body.js";
-import { withIdempotencyKey } from "../protocol/idempotency-key.js";
+import { writesOf } from "../protocol/idempotency-key.js";
 import {
   numberOf,
   pathOf,
@@ -35,15 +35,16 @@ const put: Route["answer"] = async (request, { cluster }, subject) => {
   const { key, query } = keyAndQueryOf(request, subject, [...WRITE_FIELDS, "ttlMs", "expiresAt"]);
   const { ttlMs, expiresAt, ...rest } = query;
   const lasting = compact({ ttlMs: numberOf(ttlMs), expiresAt: numberOf(expiresAt) }) as Expiry;
-  const options: PutOptions = { ...withIdempotencyKey(request, writeOptionsFrom(rest)), ...lasting };
-  return answerToResult(await cluster.put(key, await readValue(request), options));
+  const { writes, options } = writesOf(request, cluster, writeOptionsFrom(rest));
+  return answerToResult(await writes.put(key, await readValue(request), { ...options, ...lasting }));
 };
 
 const del: Route["answer"] = async (request, { cluster }, subject) => {
   requireUnconditional(request);
   const { key, query } = keyAndQueryOf(request, subject, [...WRITE_FIELDS, "existed"]);
   const existed = checkChoice(query.existed ?? "false", ["true", "false"], "existed") === "true";
-  return answerToResult(await cluster.del(key, { ...withIdempotencyKey(request, writeOptionsFrom(query)), existed }));
+  const { writes, options } = writesOf(request, cluster, writeOptionsFrom(query));
+  return answerToResult(await writes.del(key, { ...options, existed }));
 };
 
 /** The calls on a key that stands in the path, or in the query if it may be composite. */

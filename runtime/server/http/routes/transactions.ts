@@ -5,7 +5,7 @@ import type { Operation as AnyOperation, TransactOptions } from "../../../api/op
 import { checkId } from "../../../validation/transactions.js";
 import { answerToOutcome, answerToResult, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
-import { keyOfClient, outcomeOf, withIdempotencyKey } from "../protocol/idempotency-key.js";
+import { keyOfClient, outcomeOf, writesOf } from "../protocol/idempotency-key.js";
 import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
@@ -21,10 +21,11 @@ export const transactionRoutes: readonly Route[] = [
       if (body.operations === undefined && checks === undefined) {
         throw new AyesError("invalid", "the body must have operations or checks");
       }
-      const options = { ...rest, ...(checks !== undefined && { checks: withBytes(checks, "checks") }) };
+      const given = { ...rest, ...(checks !== undefined && { checks: withBytes(checks, "checks") }) };
       // The cluster checks what is in the lists.
       const asked = withBytes(operations, "operations") as AnyOperation[];
-      return answerToResult(await cluster.transact(asked, withIdempotencyKey(request, options as TransactOptions)));
+      const { writes, options } = writesOf(request, cluster, given as TransactOptions);
+      return answerToResult(await writes.transact(asked, options));
     },
   },
   {

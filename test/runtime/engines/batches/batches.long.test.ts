@@ -16,7 +16,7 @@ const CASES: Record<string, (t: Test, app: ReturningStore) => Promise<void>> = {
 CASES["independent writes share a transaction, which is the version of their keys"] = async (t, app) => {
   const keys = times(21, (index) => `shared/${index}`);
   const results = await Promise.all(keys.map((key, index) => app.put(key, index)));
-  t.same([outcomesOf(results), transactionsOf(results)], [["committed"], 2], "the first write has not waited");
+  t.same([outcomesOf(results), transactionsOf(results)], [["committed"], 1]);
   const entries = await app.read(keys);
   t.same(
     entries.map(({ value, version }) => [value, version]),
@@ -47,7 +47,7 @@ CASES["deletions, additions, expiries, checks and functions share it too"] = asy
   t.same([outcomesOf(results), transactionsOf(results)], [["committed"], 1]);
   t.same(await valuesOf(app, ["mixed/gone", "mixed/new", "mixed/sum"]), [undefined, 2, 3]);
   const functions = await Promise.all(times(20, (index) => app.transaction((t) => t.put(`function/${index}`, 1))));
-  t.same([outcomesOf(functions), transactionsOf(functions)], [["committed"], 1], "after a batch, the first joins too");
+  t.same([outcomesOf(functions), transactionsOf(functions)], [["committed"], 1]);
 };
 
 CASES["some writes are always transactions of their own"] = async (t, app) => {

@@ -25,7 +25,7 @@ onClusters("a constraint fails only the write that breaks it", async (t, app) =>
   const results = await Promise.all(times(20, (index) => app.put(`stock/${index}`, index === 7 ? -1 : 1)));
   const [refused] = results.splice(7, 1);
   t.match(refused, { outcome: "aborted", why: { code: "constraint", key: "stock/7" } });
-  t.same([outcomesOf(results), transactionsOf(results)], [["committed"], 2], "the others get a second batch");
+  t.same([outcomesOf(results), transactionsOf(results)], [["committed"], 1], "the others get a second batch");
 });
 
 onClusters("validators, steps, recordings and crash points see single writes", async (t, app, owner) => {

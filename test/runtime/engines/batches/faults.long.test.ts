@@ -16,10 +16,8 @@ import { outcomesOf, served, times } from "./engines.js";
 const add = (key: string) => [{ op: "add", key, delta: 1 } as const];
 const valuesOf = async (app: ReturningStore, ...keys: string[]) => (await app.read(keys)).map(({ value }) => value);
 
-/** The first write is sent alone, and the additions to `a` and `b` as a batch. */
 async function batchOf(app: ReturningStore, deadlines: [number, number]) {
-  const [, a, b] = await Promise.all([
-    app.put("first", 1, { deadlineMs: deadlines[0] }).catch(() => undefined),
+  const [a, b] = await Promise.all([
     app.transact(add("a"), { deadlineMs: deadlines[0] }),
     app.transact(add("b"), { deadlineMs: deadlines[1] }),
   ]);
@@ -142,4 +140,15 @@ t.test("a locked key does not hold up its batch in MariaDB", { skip: NO_MARIADB 
   await holder.query("begin");
   await holder.query("select 1 from ayes_keys where encoded = 'locked' for update");
   await passesLock(t, app, () => holder.query("rollback").finally(() => holder.release()));
+
+  await until("batches are back", async () => {
+    const [one, other] = await Promise.all([app.put("one", 1), app.put("other", 1)]);
+    return one.txn === other.txn;
+  });
+  const [patient, hurried] = await Promise.all([app.put("one", 2), app.put("other", 2, { deadlineMs: 2900 })]);
+  t.not(
+    hurried.txn.slice(0, 26),
+    patient.txn,
+    "a write that could not outlast InnoDB's wait for a lock joins no batch",
+  );
 });

@@ -7,7 +7,6 @@ import type { Transaction } from "../../../../runtime/api/transactions.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { facadeOf } from "../../../../runtime/async/handled-promises.js";
 import type { Engine } from "../../../../runtime/engines/engine.js";
-import { persist } from "../../../../runtime/engines/retries.js";
 import { openEmbedded } from "../../../../runtime/open-embedded.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
@@ -24,15 +23,15 @@ t.teardown(() => cluster.close());
 /** A real cluster of which so many answers to a commit do not arrive. */
 function losing(count: number): { engine: Engine; ids: string[] } {
   const ids: string[] = [];
-  const transact: Engine["transact"] = async (operations, options): Promise<Result> => {
+  const commit: Engine["commit"] = async (transaction): Promise<Result> => {
     // The cluster is heard, and not the caller.
-    const result = { ...(await cluster.transact(operations, options)) };
+    const result = await embedded.commit(transaction);
     ids.push(result.txn);
     return ids.length > count ? result : { outcome: "unknown", txn: ids[0] ?? "", why: { code: "gateway-lost" } };
   };
   const { name, capabilities, doubt } = embedded;
   const { snapshot, changes, outcome, close } = facadeOf(embedded);
-  return { engine: { name, capabilities, doubt, snapshot, transact, changes, outcome, close }, ids };
+  return { engine: { name, capabilities, doubt, snapshot, commit, changes, outcome, close }, ids };
 }
 
 t.test("a commit of which nothing was heard is asked for under its id", async (t) => {
@@ -47,16 +46,15 @@ t.test("a commit of which nothing was heard is asked for under its id", async (t
 t.test("a commit under a generated id is recognized after its content was released and its file deleted", async (t) => {
   const { engine } = losing(1);
   const content = await cluster.files.stage(Buffer.alloc(200_000));
-  const transact: Engine["transact"] = async (operations, options) => {
-    const result = await engine.transact(operations, options);
+  const commit: Engine["commit"] = async (transaction) => {
+    const result = await engine.commit(transaction);
     await cluster.files.release(content);
     await cluster.transact([{ op: "deleteFile", path: "brief" }]);
     return result;
   };
-  const result = await persist(
-    (how) => transact([{ op: "writeFile", path: "brief", content }], how),
+  const result = await new EngineStore({ ...engine, commit }).transact(
+    [{ op: "writeFile", path: "brief", content }],
     GENEROUS,
-    async ({ txn }) => ({ id: txn }),
   );
   t.match(result, { outcome: "committed" });
 });

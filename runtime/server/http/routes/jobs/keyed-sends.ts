@@ -9,7 +9,8 @@ import type { ReturningCluster } from "../../../../api/cluster/cluster.js";
 import type { SendOptions } from "../../../../api/jobs.js";
 import type { Value } from "../../../../api/operations.js";
 import type { FunctionResult } from "../../../../api/transactions.js";
-import { FROM_HEADER, type HeaderKey, idReused } from "../../../../engines/idempotency.js";
+import { type HeaderKey, idReused } from "../../../../engines/idempotency.js";
+import { writesFrom } from "../../../../transactions/store.js";
 
 /** Resolves with the id of the job. With a token, that is a part of the digest, so that it differs from the id of the record. */
 export async function sendOnce(
@@ -23,12 +24,12 @@ export async function sendOnce(
   const id = writeId === key ? key : digest.slice(0, 32);
   const call = fingerprintOf(checkNewJob(queue, data, { ...options, id }));
   const earlier = await earlierJob(cluster, queue, [id, key]);
-  const result = await cluster.transaction(
+  const result = await writesFrom(cluster, { header: { ...header, call } }).transaction(
     (t) => {
       if (earlier && (earlier.call ?? call) !== call) throw idReused(key);
       return earlier?.id ?? t.send(queue, data, { ...options, id });
     },
-    { id: key, ...{ [FROM_HEADER]: { ...header, call } } },
+    { id: key },
   );
   // A function of 0.11.0 with the key as its id has stored a result that names no call.
   if (result.outcome === "committed" && result.value !== id && result.value !== key) throw idReused(key);

@@ -182,9 +182,9 @@ t.test("a worker whose clock is ahead takes no lease and no part of a rate limit
   await s.write(numbers(4).map((number) => s.sending(number)));
   const rateLimit = { max: 2, perMs: 60_000 };
   // The embedded cluster shares the clock of this test, so the other worker is made to be behind instead.
-  const stamp = engine.transact.bind(engine);
+  const stamp = engine.commit.bind(engine);
   const realNow = Date.now;
-  engine.transact = async (...args) => {
+  engine.commit = async (...args) => {
     Date.now = realNow;
     return stamp(...args);
   };

@@ -7,62 +7,42 @@
 
 import { Hash } from "../../../actors/data/hash.js";
 import { asAyesError, type Why } from "../../api/errors.js";
-import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import type { OutcomeAnswer, Result } from "../../api/operations.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../../api/transactions.js";
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
+import { encodeValue } from "../../encoding/values.js";
 import type { Engine } from "../../engines/engine.js";
 import { type HeaderKey, idReused, inPastTense, RETENTION_MS, sqlRecord } from "../../engines/idempotency.js";
-import { SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { ULID } from "../../validation/names.js";
-import { checkDeadline, checkOptions, checkTransaction } from "../../validation/transactions.js";
-import { RUNNING, recordsOf, useOf } from "./key-use.js";
+import { checkDeadline } from "../../validation/transactions.js";
+import { type Lookups, RUNNING, recordsOf, useOf } from "./key-use.js";
+import type { Write } from "./write.js";
 
-type Send = (
-  operations: readonly Operation[],
-  options: TransactOptions,
-  ownChecks: readonly Check[],
-) => Promise<Result>;
+type Send = (write: Write) => Promise<Result>;
 type Run<T> = (work: TransactionFunction<T>, options: FunctionOptions) => Promise<FunctionResult<T>>;
-type Write = {
-  header: HeaderKey;
-  fingerprint: string;
-  deadline: Deadline;
-  sendWithId(records?: Operation[], checks?: Check[]): Promise<Result>;
-};
+/** `write` has the key as its `id`. */
+type Keyed = { header: HeaderKey; write: Write; fingerprint: string; send: Send };
 
 export class KeyedWrites {
-  readonly #engine: Engine;
+  readonly #engine: Lookups;
   readonly #running = new KeyedQueue();
 
-  constructor(engine: Engine) {
-    this.#engine = engine;
+  constructor(engine: Engine, outcome: Engine["outcome"]) {
+    this.#engine = { capabilities: engine.capabilities, snapshot: (...args) => engine.snapshot(...args), outcome };
   }
 
-  async write(
-    header: HeaderKey,
-    operations: readonly Operation[],
-    given: TransactOptions,
-    send: Send,
-  ): Promise<Result> {
-    const { id, ...options } = given;
-    const deadline = new Deadline(checkOptions(given).deadlineMs);
-    const fingerprint = fingerprintOf(operations, header.ignoresChecks ? {} : options);
-    const sendWithId: Write["sendWithId"] = (records = [], checks = []) =>
-      send([...operations, ...records], { ...given, deadlineMs: deadline.deadlineMs }, checks);
-    const write: Write = { header, fingerprint, deadline, sendWithId };
+  async write(header: HeaderKey, write: Write, send: Send): Promise<Result> {
+    const fingerprint = fingerprintOf(header.ignoresChecks ? { ...write, checks: [] } : write);
+    const keyed: Keyed = { header, write, fingerprint, send };
     const { turn, leave } = this.#running.enter([header.writeId], []);
     try {
-      if (turn && (await within(deadline.patienceMs(), turn)) === TIMED_OUT) return unknown(header, RUNNING);
-      const earlier = await this.#earlier(write);
+      if (turn && (await within(write.deadline.patienceMs(), turn)) === TIMED_OUT) return unknown(header, RUNNING);
+      const earlier = await this.#earlier(keyed);
       if (earlier) return earlier;
-      const result = await send(
-        [...operations, recordAt(sqlRecord.keyOf(header.writeId), fingerprint)],
-        { ...options, deadlineMs: deadline.deadlineMs },
-        recordsOf(header).map(isAbsent),
-      );
+      const result = await send({ ...withRecord(keyed, header.writeId, recordsOf(header)), id: undefined });
       // Another process may have committed the key meanwhile.
-      return (result.outcome === "aborted" && (await this.#earlier(write, false))) || result;
+      return (result.outcome === "aborted" && (await this.#earlier(keyed, false))) || result;
     } finally {
       leave();
     }
@@ -98,31 +78,31 @@ export class KeyedWrites {
   }
 
   /** Resolves with undefined if the key is unused. */
-  async #earlier({ header, fingerprint, deadline, sendWithId }: Write, asksForId = true): Promise<Result | undefined> {
-    const use = await useOf(this.#engine, header, deadline, asksForId);
+  async #earlier(keyed: Keyed, asksForId = true): Promise<Result | undefined> {
+    const { header, write, fingerprint, send } = keyed;
+    const use = await useOf(this.#engine, header, write.deadline, asksForId);
     if (!use) return undefined;
     // Without access to the records, the engine's own memory of ids keeps the key from committing twice.
-    if (use.by === "unknown") return use.why.code === "forbidden" ? sendWithId() : unknown(header, use.why);
+    if (use.by === "unknown") return use.why.code === "forbidden" ? send(write) : unknown(header, use.why);
     if (use.by === "write" && use.fingerprint === fingerprint) return { outcome: "committed", txn: use.txn };
     // Only the engine can compare a request with a write that had the key as its id.
     const isOfId =
       use.by === "id" || (use.by === "write" && use.txn === header.key && this.#engine.capabilities.forgetsAborts);
     if (!isOfId) return { outcome: "aborted", txn: header.key, why: idReused(header.key).why };
-    let result = await sendWithId();
+    let result = await send(write);
     // Releases 0.9.0 to 0.11.0 have sent a ULID together with its record, which is part of the fingerprint that the cluster keeps.
-    const key = sqlRecord.keyOf(header.key);
     if (isReused(result) && ULID.test(header.key))
-      result = await sendWithId([recordAt(key, fingerprint)], [isAbsent(key)]);
+      result = await send(withRecord(keyed, header.key, [sqlRecord.keyOf(header.key)]));
     return result.outcome === "aborted" && !isReused(result) ? unknown(header, result.why) : result;
   }
 }
 
-function recordAt(key: string, fingerprint: string): Operation {
-  return { op: "put", key, value: fingerprint, ttlMs: RETENTION_MS };
-}
-
-function isAbsent(key: string): Check {
-  return { key, is: "absent" };
+/** Adds the record of an id to a write, which then commits only if the keys in `absent` do not exist. */
+function withRecord({ write, fingerprint }: Keyed, id: string, absent: readonly string[]): Write {
+  const record = { op: "put", key: sqlRecord.keyOf(id), value: encodeValue(fingerprint), ttlMs: RETENTION_MS } as const;
+  const checks = [...write.checks, ...absent.map((key) => ({ key, is: "absent" }) as const)];
+  const ownChecks = (write.ownChecks ?? 0) + absent.length;
+  return { ...write, operations: [...write.operations, record], checks, ownChecks };
 }
 
 function isReused(result: Result): boolean {
@@ -134,9 +114,8 @@ function unknown({ key }: HeaderKey, why: Why): Result & { outcome: "unknown" } 
 }
 
 /** A retry stages its content under a new name, so a staged content counts by its digest. */
-function fingerprintOf(operations: readonly Operation[], options: TransactOptions): string {
-  const ofRequest = sqlRecord.encode(checkTransaction(operations, options, SOMETHING_STAGED));
-  const contents = operations.map((operation) => Object("content" in operation && operation.content));
-  const staged = contents.flatMap(({ staged, digest }) => digest ?? staged ?? []);
+function fingerprintOf(write: Write): string {
+  const ofRequest = sqlRecord.encode(write);
+  const staged = [...(write.staged?.values() ?? [])].map(({ staged, digest }) => digest ?? staged);
   return staged.length === 0 ? ofRequest : `${ofRequest} ${new Hash().text(staged.join()).digest()}`;
 }

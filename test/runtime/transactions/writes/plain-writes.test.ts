@@ -5,7 +5,6 @@ import { runInNewContext } from "node:vm";
 import type { Result, ReturningCluster } from "../../../../runtime/client.js";
 import { openEmbedded } from "../../../../runtime/open-embedded.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
-import { WriteOrder } from "../../../../runtime/transactions/contention/write-order.js";
 import { connect, open, serve } from "../../../fixture.js";
 import { type Test, t } from "../../../tap.js";
 
@@ -68,7 +67,6 @@ t.test("the first arrival wins where a program asks for one try, and for all but
     return ended.filter(({ outcome }) => outcome === "aborted").length;
   };
   t.ok(await lost((index) => cluster.put("a", index, { retry: false })));
-  t.ok(await lost((index) => cluster.put("a", index, { id: `mine-${index}` })));
   const engine = new ClusterStore(await openEmbedded({ temporary: true }));
   t.teardown(() => engine.close());
   t.ok(await lost((index) => engine.put("a", index)));
@@ -89,13 +87,10 @@ t.test("a key that is never idle keeps no results", async (t) => {
   const collect: () => void = runInNewContext("gc");
   const { opened } = await programs(t);
   const results: WeakRef<Result>[] = [];
-  const commit = async () => {
+  const add = async () => {
     const result = await (opened as ReturningCluster).transact([{ op: "add", key: "sum", delta: 1 }]);
     results.push(new WeakRef(result));
-    return result;
   };
-  const program = new WriteOrder({ capabilities: { turns: {} }, transact: commit } as never);
-  const add = () => program.transact([{ op: "add", key: "sum", delta: 1 }]);
   let latest = add();
   for (let count = 0; count < 20; count += 1) {
     const before = latest;

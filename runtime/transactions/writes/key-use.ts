@@ -19,6 +19,8 @@ export type Use =
   | { by: "id" }
   | { by: "unknown"; why: Why };
 
+export type Lookups = Pick<Engine, "capabilities" | "snapshot" | "outcome">;
+
 export const RUNNING: Why = {
   code: "timeout",
   detail: "an earlier request with this idempotency key is still in progress",
@@ -34,7 +36,7 @@ export function recordsOf({ writeId, digest }: HeaderKey): string[] {
 
 /** Resolves with undefined if the key is unused. Without `asksForId`, it reads only the records. */
 export async function useOf(
-  engine: Engine,
+  engine: Lookups,
   header: HeaderKey,
   deadline: Deadline,
   asksForId: boolean,
@@ -58,7 +60,7 @@ function mayPass(use: Use | undefined): boolean {
   return use?.by === "unknown" && (use.why === RUNNING || isTransient(use.why, "moment"));
 }
 
-async function byRecord(engine: Engine, header: HeaderKey, deadlineMs: number): Promise<Use | undefined> {
+async function byRecord(engine: Lookups, header: HeaderKey, deadlineMs: number): Promise<Use | undefined> {
   const ids = [header.digest, header.key];
   const keys = ids.flatMap((id) => [functionRecord.keyOf(id), sqlRecord.keyOf(id)]);
   const { entries } = await engine.snapshot({ keys }, { deadlineMs });
