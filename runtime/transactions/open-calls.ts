@@ -7,12 +7,13 @@ import { isAfterCommit } from "./after-commit.js";
 
 export class OpenCalls {
   #count = 0;
-  /** Exists while `close` waits. Afterwards the engine itself refuses all calls. */
+  /** Holds from the time at which `close` begins to wait until the engine closes, which then refuses all calls itself. */
+  isClosing = false;
   #finished: Deferred<void> | undefined;
 
   /** A call from a transaction function or from its `afterCommit` belongs to an earlier call. */
   get refusesCall(): boolean {
-    return this.#finished !== undefined && !isInside() && !isAfterCommit();
+    return this.isClosing && !isInside() && !isAfterCommit();
   }
 
   /** Counts a call until it has ended, and passes its result through `report`. */
@@ -36,8 +37,9 @@ export class OpenCalls {
 
   /** Resolves when all counted calls have ended, or after this time. Returns undefined if there are none. */
   close(withinMs: number): Promise<unknown> | undefined {
+    this.isClosing = true;
     if (this.#count === 0) return undefined;
     this.#finished ??= deferred();
-    return within(withinMs, this.#finished.promise).finally(() => (this.#finished = undefined));
+    return within(withinMs, this.#finished.promise);
   }
 }

@@ -225,6 +225,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
       this.#isClosed = true;
       const sending = this.writer.close(deadline.leftMs);
       if (sending) await sending;
+      this.openCalls.isClosing = false;
       await this.#engine.close();
     });
   }
