@@ -52,28 +52,25 @@ export class Writer {
 
   /** `queued` is the place that the write has taken before it had its content. */
   write(write: Write, queued?: QueuedWrite): Promise<Result> {
-    const { forward, tally } = this.#options;
+    const { ordersWrites, forward, tally } = this.#options;
     if (forward) return forward(write);
     // A function has its own share of the memory, counts its attempts, and has made its id itself.
     if (write.ofFunction || write.decision) return this.#inTurn(write);
-    const { id, header } = write;
-    const admit = (one: Write): Promise<Result> => this.#admit(one, queued);
-    let running: Promise<Result>;
-    if (header) running = this.keyed.write(header, write, admit);
-    else if (id === undefined) running = admit(write);
-    else running = whileSending(id, () => admit(write)).then((result) => this.#advised(write, result));
+    const { operations, checks } = write;
+    const bytes = sizeOf(write) + (operations.length + checks.length) * ENTRY_BYTES;
+    const isCounted = ordersWrites && !queued && !writesHiddenKey(operations[0]);
+    const running = isCounted
+      ? (withinBudget(bytes, () => this.#underId(write)) ?? refusedForMemory(write))
+      : this.#underId(write, queued);
     return tally ? counted(running, tally) : running;
   }
 
-  #advised({ isIdGenerated }: Write, result: Result): Result {
-    return isIdGenerated || this.engine.capabilities.forgetsAborts ? result : withIdAdvice(result);
-  }
-
-  #admit(write: Write, queued: QueuedWrite | undefined): Promise<Result> {
-    const { operations, checks } = write;
-    if (queued || !this.#options.ordersWrites || writesHiddenKey(operations[0])) return this.#inTurn(write, queued);
-    const bytes = sizeOf(write) + (operations.length + checks.length) * ENTRY_BYTES;
-    return withinBudget(bytes, () => this.#inTurn(write)) ?? refusedForMemory(write);
+  #underId(write: Write, queued?: QueuedWrite): Promise<Result> {
+    const { id, header, isIdGenerated } = write;
+    if (header) return this.keyed.write(header, write, (attempt) => this.#inTurn(attempt));
+    if (id === undefined) return this.#inTurn(write, queued);
+    const running = whileSending(id, () => this.#inTurn(write, queued));
+    return isIdGenerated || this.engine.capabilities.forgetsAborts ? running : running.then(withIdAdvice);
   }
 
   /** An unconditional write holds its place until it has ended. Any other write needs a place only while a batch concerns it. */

@@ -123,13 +123,13 @@ t.test("a client sends the first calls of a burst ahead of the rest", async (t) 
   t.same(batches, [32, 48]);
 });
 
-t.test("closing a client at once sends no write of a burst", async (t) => {
+t.test("closing a client at once still commits every write of a burst", async (t) => {
   const client = await connect(serving.url);
   await client.get("absent");
   const writes = Array.from({ length: 80 }, (_, index) => client.put(`unawaited/${index}`, 1));
   const ends = Promise.all(writes.map((write) => write.then(({ outcome }) => outcome).catch(({ code }) => code)));
   await client.close();
-  t.same(new Set(await ends), new Set(["closed"]));
+  t.same(new Set(await ends), new Set(["committed"]));
 });
 
 t.test("each process encodes and decodes a value at most once", async (t) => {
