@@ -56,6 +56,8 @@ export class MinipassReader {
   release(): boolean {
     this.#stream.off("resume", this.#listen);
     this.#chunks.length = 0;
+    // A pending `next` would otherwise resume the stream, which nothing pauses any more.
+    this.#hasEnded = true;
     if (this.#stream.listeners("data").includes(this.#take)) {
       this.#stream.off("data", this.#take);
       if (!this.#isOnlyReader) this.#stream.resume();

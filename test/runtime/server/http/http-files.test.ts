@@ -185,7 +185,8 @@ t.test("of two writers of one file the first one proceeds, the other is told whi
     isAsked ||= txn === "first";
     return txn !== "first" || held.promise;
   });
-  const first = http.send(at("contended?id=first&deadlineMs=60000"), { method: "PUT", body: large });
+  // The precondition keeps the second write from waiting in the server's queue, so the two meet at the replicas.
+  const first = put("contended?id=first&deadlineMs=60000", large, { "if-none-match": "*" });
   // A rival that reached a replica earlier would abort the first write.
   const replicas = (await http.cluster.status()).nodes.filter(({ id }) => id.startsWith("n"));
   const locks = async () => (await http.cluster.locks()).filter(({ txn }) => txn === "first");
@@ -194,7 +195,7 @@ t.test("of two writers of one file the first one proceeds, the other is told whi
     async () => isAsked && new Set((await locks()).map(({ node }) => node)).size === replicas.length - 1,
   );
   // A conflict is retried until the deadline, which must expire while the first write still waits.
-  const second = await put("contended?deadlineMs=5000", "second");
+  const second = await put("contended?deadlineMs=4000", "second");
   t.match(second, { status: 409, body: { why: { code: "conflict", file: "contended", winner: "first" } } });
   // Who is asked about a transaction holds no lock for it meanwhile. What n1 hears of the second one it hears before this.
   t.match(await put("another", "third"), { status: 200 });
@@ -202,7 +203,7 @@ t.test("of two writers of one file the first one proceeds, the other is told whi
     (await http.cluster.locks()).every(({ txn }) => txn === "first"),
   );
   held.resolve(true);
-  t.match(await first, { status: 200, body: { why: undefined } });
+  t.match(await first, { status: 201, body: { why: undefined } });
   await http.cluster.validate("n1", { rule: "always" });
 });
 
