@@ -22,7 +22,7 @@ export type WatchOptions = {
   onInterruption?: ((why: AyesError | undefined) => void) | undefined;
 };
 
-/** The changes of one committed transaction. The object is frozen, because watchers in one process may share it. */
+/** The changes of one committed transaction. Each watch gets its own keys and values, and may change them. */
 export type WatchEvent<T = Value> = {
   /** Pass this as `since` to resume after this event. */
   readonly position: string;

@@ -8,7 +8,7 @@ import { ERRORS } from "../api/error-codes.js";
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import type { OutcomeAnswer, Result } from "../api/operations.js";
 import { passId } from "./ids.js";
-import { positionText } from "./positions.js";
+import { positionAfter } from "./positions.js";
 import { shownSubject, shownWhy } from "./user-keys.js";
 
 export type ReadAnswer = {
@@ -76,7 +76,7 @@ export function resultOf(
   switch (standing.state) {
     case "committed":
       if (position === 0) return { outcome: "committed", txn };
-      return { outcome: "committed", txn, position: positionText(cluster, position) };
+      return { outcome: "committed", txn, position: positionAfter(cluster, { position, txn }) };
     case "aborted":
       // A replica that refuses it may have forgotten an earlier run, whose outcome is then unknown.
       if (standing.why.code === "expired") return { outcome: "unknown", txn, why: shownWhy(standing.why) };

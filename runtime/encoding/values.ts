@@ -65,7 +65,7 @@ export function escapeValue<T>(value: T): T {
 }
 
 /** Whether the decoded value may be bytes or contain some. */
-export function holdsBytes(value: CoreValue): boolean {
+function holdsBytes(value: CoreValue): boolean {
   return typeof value !== "string" || value.includes(SIGN);
 }
 

@@ -1,9 +1,10 @@
 /** What every `Store` promises, wherever its keys are. */
 
 import type { AyesError, Check, Result, StagedContent, Transaction } from "../../runtime/client.js";
-import { GENEROUS } from "../fixture.js";
+import { GENEROUS, UNBATCHED } from "../fixture.js";
 import { timeLimit } from "../limits.js";
 import type { Programs, Share, Tried } from "../runtime/addons/jobs/shops.js";
+import { take } from "../runtime/transactions/watching.js";
 import type { Test } from "../tap.js";
 import { cancelledCalls } from "./cancelled-calls.js";
 import { EXPIRY_RULES } from "./expiries.js";
@@ -200,6 +201,32 @@ rule("a watch sees each transaction once, in order, also after a pause", async (
   await again.next();
   t.same(await sumsIn(again), all);
   await again.return();
+});
+
+rule("a watch resumes from the position of any event", async (t, [shop, other]) => {
+  const query = { prefix: "resumed/", since: (await shop.changes()).position };
+  const put = (index: number) => (index % 2 ? shop : other).put(`resumed/${index}`, index, UNBATCHED);
+  await Promise.all(Array.from({ length: 8 }, (_, index) => put(index)));
+  const events = await take(shop.watch(query), 8);
+  for (const [index, { position: since }] of events.slice(0, -1).entries())
+    t.same(await take(other.watch({ ...query, since }), 1), [events[index + 1]]);
+  t.match(await other.changes({ ...query, since: events[7]?.position, deadlineMs: 20 }), { events: [] });
+  await shop.clear({ prefix: "resumed/" });
+});
+
+rule("each watch gets keys and values that it may change", async (t, [shop]) => {
+  const watches = [shop.watch({ prefix: ["changed"] }), shop.watch({ prefix: ["changed"] })];
+  await Promise.all(watches.map(({ started }) => started));
+  const change = { key: ["changed", 1], value: { name: "Ann", secrets: ["a"] } };
+  const events = Promise.all(watches.map((watch) => watch.next()));
+  await shop.put(change.key, change.value);
+  const [first, second] = (await events).map(({ value }) => value.changes[0]);
+  first.key.pop();
+  first.value.secrets.pop();
+  delete first.value.name;
+  t.same([first, second], [{ key: ["changed"], value: { secrets: [] } }, change]);
+  for (const watch of watches) await watch.return();
+  await shop.del(change.key);
 });
 
 rule("a repeated request runs once", async (t, [shop, other]) => {

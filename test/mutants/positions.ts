@@ -30,6 +30,10 @@ export const POSITION_MUTANTS: readonly Mutant[] = [
     "",
   ),
   {
+    name: "POS3, a watch that resumes skips the other commits with the same number",
+    patches: [{ file: "runtime/encoding/positions.js", find: "mark === ALL || last === 0", put: "true" }],
+  },
+  {
     name: "a follower is told that a turn is complete before its commit is durable",
     patches: [
       {

@@ -93,7 +93,7 @@ async function setUp(root: string, options: TortureOptions, closing: Closing): P
   const small = dice.pick([...coordinators, ...replicas]);
   disk = smallDisk(join(data, "nodes", small), board);
   await server.start();
-  const { cluster, clients, witness } = await connectAll(server.url, board, closing);
+  const { cluster, clients, witness } = await connectAll(server.url, options, closing);
   const accounts = new Accounts();
   await commit(cluster, [...accounts.opening(), ...bankOpening()]);
   await cluster.constrain(BANK, { min: 0 }, { deadlineMs: 10_000 });
@@ -116,13 +116,13 @@ async function setUp(root: string, options: TortureOptions, closing: Closing): P
 }
 
 /** The health check, the clients and the witness have a connection each. */
-async function connectAll(url: string, board: Board, closing: Closing) {
+async function connectAll(url: string, { board, seed }: TortureOptions, closing: Closing) {
   const [cluster, clients, own] = await Promise.all([
     connect(url, { aborts: "return" }),
     connect(url, { aborts: "return" }),
     connect(url, { aborts: "return" }),
   ]);
-  const witness = new Witness(own);
+  const witness = new Witness(own, new Random(seed, "witness"));
   const watch = setInterval(() => void look(cluster, board), LOOK_EVERY_MS);
   closing.push(() => {
     clearInterval(watch);

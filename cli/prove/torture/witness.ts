@@ -6,11 +6,14 @@ import { asAyesError } from "../../../runtime/api/errors.js";
 import type { Watch, WatchEvent } from "../../../runtime/api/watches.js";
 import { poll } from "../../../runtime/async/polling.js";
 import { encodeValue } from "../../../runtime/encoding/values.js";
+import type { Random } from "../simulation/random.js";
 import type { End } from "./clerk.js";
 import { list, rowText, type StoreContents } from "./stores.js";
 
 const SEEN_WITHIN_MS = 30_000;
 const MARK = "witness";
+/** The probability that the watch stops after an event, and resumes from its position. */
+const RESUMES = 0.05;
 
 /** The changes, in the order in which they came. */
 export class Testimony {
@@ -80,13 +83,13 @@ export class Testimony {
 export class Witness {
   readonly testimony = new Testimony();
   readonly #cluster: ReturningCluster;
-  readonly #watch: Watch;
+  #watch: Watch;
 
   /** The connection is its own from now on. */
-  constructor(cluster: ReturningCluster) {
+  constructor(cluster: ReturningCluster, random: Random) {
     this.#cluster = cluster;
     this.#watch = cluster.watch({ since: "begin" });
-    void this.#listen();
+    void this.#listen(random);
   }
 
   /** Waits until it has seen one more transaction, which stands behind all that were acknowledged before. */
@@ -103,9 +106,12 @@ export class Witness {
     await this.#cluster.close();
   }
 
-  async #listen(): Promise<void> {
+  async #listen(random: Random): Promise<void> {
     try {
-      for await (const event of this.#watch) this.testimony.hear(event);
+      for (let next = await this.#watch.next(); !next.done; next = await this.#watch.next()) {
+        this.testimony.hear(next.value);
+        if (random.chance(RESUMES)) this.#watch = this.#cluster.watch({ since: next.value.position });
+      }
     } catch (error) {
       this.testimony.ended(asAyesError(error).message);
     }

@@ -9,7 +9,7 @@ import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import { titleOfRequest } from "../../../runtime/cluster/tracing/trace-title.js";
-import { positionText } from "../../../runtime/encoding/positions.js";
+import { positionAfterAll } from "../../../runtime/encoding/positions.js";
 import { coreKey } from "../../../runtime/encoding/user-keys.js";
 import { encodeValue } from "../../../runtime/encoding/values.js";
 
@@ -48,7 +48,7 @@ export async function contextOf(
   const stories = [...latest].map(async ([txn, record], index): Promise<[string, Story]> => {
     const isNew = index >= latest.size - LOOKED_UP_MOST;
     const replaced = isNew && traced.has(txn) && isLast(record) ? await replacedAt(cluster, node, txn, log) : [];
-    const since = isNew && "outcome" in record && record.position ? positionText(id, record.position - 1) : "";
+    const since = isNew && "outcome" in record && record.position ? positionAfterAll(id, record.position - 1) : "";
     const operations =
       traced.get(txn) ?? titleOf(writes.get(txn) ?? (since ? await changesOf(cluster, txn, since) : []));
     return [txn, { operations, replaced }];

@@ -194,7 +194,7 @@ function eventsIn(events: readonly EtcdEvent[], prefix: string, scope: string, m
     moment = momentAfter(moment, some);
     const changes = some.filter(({ key }) => isAsked(key, prefix)).map(changeIn);
     const position = textOf(scope, moment);
-    return changes.length === 0 ? [] : [frozen({ position, txn: txnIn(some) ?? `expiry ${revision}`, changes })];
+    return changes.length === 0 ? [] : [{ position, txn: txnIn(some) ?? `expiry ${revision}`, changes }];
   });
 }
 
@@ -210,13 +210,8 @@ function txnIn(events: readonly EtcdEvent[]): string | undefined {
 }
 
 function changeIn({ key, value, isDeleted }: EtcdEvent): WatchEvent["changes"][number] {
-  return Object.freeze({
+  return {
     key: shownKey(key.slice(DATA.length)),
     value: isDeleted ? undefined : decodeValue(storedIn(value).value),
-  });
-}
-
-function frozen(event: WatchEvent): WatchEvent {
-  Object.freeze(event.changes);
-  return Object.freeze(event);
+  };
 }

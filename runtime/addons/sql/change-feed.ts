@@ -6,7 +6,7 @@ import { AyesError } from "../../api/errors.js";
 import type { ChangesPage, WatchEvent } from "../../api/watches.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { SharedRuns } from "../../async/shared-runs.js";
-import { BEGIN } from "../../encoding/positions.js";
+import { BEGIN, markOf } from "../../encoding/positions.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
 import { Bounded } from "../../support/bounded-map.js";
@@ -15,7 +15,7 @@ import type { KeyTables } from "../databases/adapter.js";
 import { CHANGES_TABLE } from "../databases/key-tables.js";
 import type { CommitOrder } from "./commit-order.js";
 import { News } from "./notifications.js";
-import { includes, isExact, type Moment, markOf, momentIn, movedTo, textOf } from "./positions.js";
+import { includes, isExact, type Moment, momentIn, movedTo, textOf } from "./positions.js";
 import type { KeyReader } from "./reads.js";
 
 /** The first and the longest wait for a commit in flight that has the next number. */
@@ -166,7 +166,7 @@ function eventsAfter(
     const changes = includes(next, number) ? [] : changesIn(change, prefix);
     next = movedTo(next, number, txn);
     passed += 1;
-    if (changes.length > 0) events.push(Object.freeze({ position: textOf(scope, next), txn, changes }));
+    if (changes.length > 0) events.push({ position: textOf(scope, next), txn, changes });
   }
   return { events, passed, next };
 }
@@ -181,10 +181,8 @@ function changesIn({ changes }: Change, prefix: string): WatchEvent["changes"] {
   if (changes === "") return [];
   const all = JSON.parse(changes) as [key: string, value?: string, isBytes?: 1][];
   const asked = all.filter(([key]) => key.startsWith(prefix) && (isHiddenKey(prefix) || !isHiddenKey(key)));
-  return Object.freeze(
-    asked.map(([key, value, isBytes]) => {
-      const stored = value === undefined || !isBytes ? value : Buffer.from(value, "base64");
-      return Object.freeze({ key: shownKey(key), value: stored === undefined ? undefined : decodeValue(stored) });
-    }),
-  );
+  return asked.map(([key, value, isBytes]) => {
+    const stored = value === undefined || !isBytes ? value : Buffer.from(value, "base64");
+    return { key: shownKey(key), value: stored === undefined ? undefined : decodeValue(stored) };
+  });
 }

@@ -7,10 +7,11 @@
  */
 
 import { SingleFlight } from "../../async/single-flight.js";
+import { markOf } from "../../encoding/positions.js";
 import type { Ask, Row } from "../../participants/sql-branch/key-branch.js";
 import type { KeyTables, Run } from "../databases/adapter.js";
 import { CHANGES_TABLE, KEPT_MS } from "../databases/key-tables.js";
-import { type Moment, markOf } from "./positions.js";
+import type { Moment } from "./positions.js";
 
 /** The most rows of the change feed that a read fetches to find its position. */
 const TAIL = 1000;

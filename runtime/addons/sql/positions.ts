@@ -4,9 +4,8 @@
  * hash of the transaction with that number: after a restore from a backup, another transaction has the number.
  */
 
-import { Hash } from "../../../actors/data/hash.js";
 import { AyesError } from "../../api/errors.js";
-import { positionIn, positionText } from "../../encoding/positions.js";
+import { markOf, positionIn, positionText } from "../../encoding/positions.js";
 import type { Run } from "../databases/adapter.js";
 
 /** `beyond` is in ascending order. Without a `mark`, any transaction may have the number. */
@@ -18,12 +17,6 @@ const PLACE = /^\.(\w*)(?:\.([\w-]+)|\.\.([0-9a-z]+_[0-9a-z]+(?:_[0-9a-z]+_[0-9a
 const BITMAP_NUMBERS = 720;
 /** Keeps a position within the 200 characters that `since` accepts. */
 const RUNS_CHARACTERS = 150;
-/** Five letters. Small numbers become text much faster than large ones. */
-const MARKS = 36 ** 5;
-
-export function markOf(txn: string): string {
-  return txn === "" ? "" : ((new Hash().text(txn).digest() % MARKS) | 0).toString(36).padStart(5, "0");
-}
 
 export function includes({ number, beyond }: Moment, asked: number): boolean {
   return asked <= number || beyond.some(({ first, last }) => first <= asked && asked <= last);

@@ -184,8 +184,7 @@ const MOST_CHANGES = 16_384;
 const MOST_BYTES = shareOfMemory(1 / 128, 4, 16) * MIB;
 /** A watcher keeps its page until it has read all of it. A replica's pages have the same limit. */
 const PAGE_BYTES = MIB;
-/** Each of these answers keeps its decoded page in memory. */
-const MOST_TOLD = shareOfMemory(1 / 64, 8, 64);
+const MOST_TOLD = 64;
 
 /** The latest changes, in order and without a gap, within bounds. */
 export class RecentChanges {

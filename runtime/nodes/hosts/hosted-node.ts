@@ -21,7 +21,7 @@ import type { StepPlan } from "../../api/cluster/stepping.js";
 import { asAyesError } from "../../api/errors.js";
 import type { LogEntry } from "../../api/log.js";
 import { poll } from "../../async/polling.js";
-import { positionText } from "../../encoding/positions.js";
+import { positionAfterAll } from "../../encoding/positions.js";
 import { messageOf } from "../../support/thrown-values.js";
 import { PausableClock, SystemClock } from "../clock.js";
 import type { NodeControl, NodeDoubts, NodeReport } from "../control.js";
@@ -188,7 +188,7 @@ export class HostedNode implements NodeControl {
 
   #details(): NodeDetails {
     const { counts = NOTHING_YET, mailboxSize: mailbox = 0, flushedAt } = this.#loop ?? {};
-    const position = positionText(this.#parts.spec.cluster, this.#core.positions.frontier);
+    const position = positionAfterAll(this.#parts.spec.cluster, this.#core.positions.frontier);
     const flushes = { ...this.#meter.flushTimes, ...(flushedAt !== undefined && { flushedAt }) };
     const logTail = this.#parts.logTail.entries;
     return { mailbox, ...this.#core.sizes(), position, ...this.#storage.stats(), ...counts, ...flushes, logTail };

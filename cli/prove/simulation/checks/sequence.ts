@@ -4,6 +4,7 @@ import { isOwnKey } from "../../../../actors/data/key-order.js";
 import { isChangeId, VIEW_KEY } from "../../../../actors/membership/view.js";
 import { RAISE } from "../../../../actors/reads/positions.js";
 import type { Change, NodeId, Position } from "../../../../actors/transaction.js";
+import { positionAfter, resumptionAt } from "../../../../runtime/encoding/positions.js";
 import type { SimulatedCluster } from "../cluster.js";
 import type { SimulatedFollower } from "../follower.js";
 import type { History } from "../history.js";
@@ -28,6 +29,7 @@ export function flawsInSequence(
   if (!longest) return [];
   return [
     ...told.flatMap((other) => differences(longest, other)),
+    ...told.flatMap((other) => badResumptions(other, cluster)),
     ...untrue(longest, evidence),
     ...outOfTime(longest, history),
     ...outOfOrder(longest, cluster),
@@ -52,6 +54,21 @@ function withoutViews(changes: readonly Change[]): Change[] {
 function differences(longest: ReportedChanges, { node, begin, changes }: ReportedChanges): string[] {
   const [wanted, found] = [longest.changes.filter(({ position }) => position > begin), changes].map(textOf);
   return wanted === found ? [] : [`${node} reports ${found}, but ${longest.node} reports ${wanted}`];
+}
+
+/** Resumes a watch from the position of each change. Its first page must hold exactly the changes that follow. */
+function badResumptions({ node, changes }: ReportedChanges, cluster: SimulatedCluster): string[] {
+  const { storage } = cluster.actor(node);
+  return changes.flatMap((change, index) => {
+    const { since, unseen } = resumptionAt("simulated", positionAfter("simulated", change));
+    const page = storage?.changes({ ...ALL, since, limit: 2 });
+    if (!page || "begin" in page) return [`a watch cannot resume at ${node} after ${change.txn}`];
+    const later = changes.slice(index + 1).filter(({ position }) => position <= page.upTo);
+    const [wanted, found] = [later, withoutViews(unseen(page.changes))].map(textOf);
+    return wanted === found
+      ? []
+      : [`a watch that resumes at ${node} after ${change.txn} gets ${found} instead of ${wanted}`];
+  });
 }
 
 /** Each is one transaction that committed, with what it wrote, and all that did are there. */

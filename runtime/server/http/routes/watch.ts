@@ -4,7 +4,9 @@ import { streamSSE } from "hono/streaming";
 import type { StreamingApi } from "hono/utils/stream";
 import type { ReturningCluster } from "../../../api/cluster/cluster.js";
 import { AyesError, isTransient } from "../../../api/errors.js";
-import type { ChangesPage, ChangesQuery, WatchEvent, WatchOptions } from "../../../api/watches.js";
+import type { ChangesPage, ChangesQuery, WatchOptions } from "../../../api/watches.js";
+import { BEGIN } from "../../../encoding/positions.js";
+import { Bounded } from "../../../support/bounded-map.js";
 import { compact } from "../../../support/defined-properties.js";
 import { Watcher } from "../../../transactions/watch.js";
 import { noteStream } from "../http-traffic.js";
@@ -28,13 +30,23 @@ export const watchRoutes: readonly Route[] = [
   },
 ];
 
-/** Events as they are sent. All who watch the same get the same event, which may have megabytes. */
-const sent = new WeakMap<WatchEvent, Uint8Array>();
+/** The latest queries of each view. A page may have megabytes, so streams with the same query share it until it is collected. */
+const sharedPages = new WeakMap<ReturningCluster, Bounded<WeakRef<Promise<EncodedPage>> | undefined>>();
+const SHARED_QUERIES = 128;
 
-function encoded(event: WatchEvent): Uint8Array {
-  return sent.getOrInsertComputed(event, () =>
-    Buffer.from(`data: ${JSON.stringify(eventBody(event))}\nid: ${event.position}\n\n`),
-  );
+function pageOf(cluster: ReturningCluster, query: ChangesQuery, isFirst = false): Promise<EncodedPage> {
+  const { since } = query;
+  const read = async (): Promise<EncodedPage> => encodedPage(await cluster.changes(query), isFirst ? undefined : since);
+  if (since === undefined || since === BEGIN) return read();
+  const pages = sharedPages.getOrInsertComputed(cluster, () => new Bounded(SHARED_QUERIES));
+  const name = JSON.stringify(query);
+  const known = pages.get(name)?.deref();
+  if (known) return known;
+  const page = read();
+  const forget = (): void => pages.set(name, undefined);
+  pages.set(name, new WeakRef(page));
+  page.then(({ hasEvents }) => hasEvents || forget(), forget);
+  return page;
 }
 
 /** The header of a browser that reconnects says where it was; that is newer than what its address says. */
@@ -48,22 +60,22 @@ async function watchIn(request: Request, cluster: ReturningCluster): Promise<Wat
 }
 
 /** An `EventSource` gives up after any status but 200, so a stream that resumes waits for a busy cluster after it has opened. */
-function firstPage(cluster: ReturningCluster, options: WatchOptions): Promise<ChangesPage> {
+function firstPage(cluster: ReturningCluster, options: WatchOptions): Promise<EncodedPage> {
   const { since } = options;
-  if (since === undefined) return cluster.changes(options);
+  if (since === undefined) return pageOf(cluster, options);
   // With a position, the deadline is also how long the call waits for a change.
-  return cluster.changes({ ...options, deadlineMs: 1 }).catch((error: unknown) => {
-    if (error instanceof AyesError && isTransient(error.why, "minutes")) return { events: [], position: since };
+  return pageOf(cluster, { ...options, deadlineMs: 1 }, true).catch((error: unknown) => {
+    if (error instanceof AyesError && isTransient(error.why, "minutes"))
+      return encodedPage({ events: [], position: since });
     throw error;
   });
 }
 
 /** Bad input is an answer of its own. What goes wrong later is an event `error`, and the end. */
 async function eventsFrom(request: Request, cluster: ReturningCluster, options: WatchOptions): Promise<Response> {
-  const first = [encodedPage(await firstPage(cluster, options))];
+  const first = [await firstPage(cluster, options)];
   const since = options.since ?? first[0]?.position;
-  const read = async (query: ChangesQuery): Promise<EncodedPage> =>
-    first.pop() ?? encodedPage(await cluster.changes(query), query.since);
+  const read = async (query: ChangesQuery): Promise<EncodedPage> => first.pop() ?? pageOf(cluster, query);
   return streamSSE(request, (stream) =>
     withShare(request, stream, async (share) => {
       const watch = new Watcher(compact({ ...options, since }), sender(stream, share, read));
@@ -83,14 +95,16 @@ async function eventsFrom(request: Request, cluster: ReturningCluster, options: 
 }
 
 /** A slow client keeps its page for long, and decoded values can take ten times as much memory. */
-type EncodedPage = { chunks: Uint8Array[]; position: string };
+type EncodedPage = { chunks: readonly Uint8Array[]; position: string; hasEvents: boolean };
 
 function encodedPage({ events, position }: ChangesPage, since?: string): EncodedPage {
-  const chunks = events.map(encoded);
+  const chunks = events.map((event) =>
+    Buffer.from(`data: ${JSON.stringify(eventBody(event))}\nid: ${event.position}\n\n`),
+  );
   // The id must also pass the changes of other keys, or it would fall out of the retained history.
   if (since === undefined || (events.length === 0 && position !== since))
     chunks.push(Buffer.from(`id: ${position}\n\n`));
-  return { chunks, position };
+  return { chunks, position, hasEvents: events.length > 0 };
 }
 
 /** Sends one page for each poll. A page that has no room is dropped, and the watch asks for it again from the same position. */
@@ -103,10 +117,12 @@ function sender(
   return async (query) => {
     // To read a dropped page again before it has room would only take the processor from other clients.
     if (bytes > 0) await share.add(bytes).then(() => pauseAfter(bytes));
-    const { chunks, position } = await read(query).finally(() => share.hold(0));
+    let { chunks, position } = await read(query).finally(() => share.hold(0));
     bytes = chunks.reduce((sum, { length }) => sum + length, 0);
     if (!share.tryAdd(bytes)) throw memoryLimit();
-    await handOver(stream, chunks.splice(0));
+    await handOver(stream, chunks);
+    // The share no longer counts the page, so this stream must not keep it.
+    chunks = [];
     share.hold(0);
     await pauseAfter(bytes);
     bytes = 0;

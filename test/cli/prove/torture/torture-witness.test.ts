@@ -1,6 +1,7 @@
 /** What a watch told is compared with the replicas: an honest one agrees, and every flaw in it is found. */
 
 import { join } from "node:path";
+import { Random } from "../../../../cli/prove/simulation/random.js";
 import type { End } from "../../../../cli/prove/torture/clerk.js";
 import { readStores } from "../../../../cli/prove/torture/stores.js";
 import { Testimony, Witness } from "../../../../cli/prove/torture/witness.js";
@@ -21,7 +22,7 @@ t.test("a gap, a copy, another order, what was aborted, and the end of the watch
   told.set(last, "committed");
   const events: WatchEvent[] = [];
   for await (const event of cluster.watch({ since: "begin" })) if (events.push(event) === told.size) break;
-  const witness = new Witness(cluster);
+  const witness = new Witness(cluster, new Random(1));
   t.same(await witness.catchUp(), []);
   for await (const event of cluster.watch({ since: events.at(-1)?.position })) {
     events.push(event);

@@ -43,7 +43,8 @@ function readMounts(): string[] {
 }
 
 t.test("some seconds of it", async (t) => {
-  const { code, out, remarks } = await torture(["--minutes", "0.1", "--seed", "11", "--protocol", "mixed", "--json"]);
+  const mixed = ["--protocol", "mixed", "--coordinators", "2"];
+  const { code, out, remarks } = await torture(["--minutes", "0.1", "--seed", "11", ...mixed, "--json"]);
   const report = JSON.parse(out);
   t.same(report.violations, [], remarks);
   t.match(report, { ok: true, seed: 11, rounds: 1, kept: null });
