@@ -3,7 +3,7 @@
 import { stillPrepared } from "./account.js";
 import type { Diagram } from "./diagram.js";
 import { durationText } from "./spans.js";
-import { outcomeText, variantText } from "./terms.js";
+import { COURSE_NAMES, outcomeText, variantText } from "./terms.js";
 
 /** With `isPiped`, the title has the outcome as the API names it, because a script may read it. */
 export function headOf({ txn, end, costs, source, isCut, trace }: Diagram, isPiped = false): string[] {
@@ -26,7 +26,8 @@ export function headOf({ txn, end, costs, source, isCut, trace }: Diagram, isPip
       ? `rounds ${rounds.toAnswer} until the reply, ${rounds.inAll} in total`
       : `rounds ${rounds.inAll} in total`,
   ];
-  return [title, ...variant, end.sentence, ...end.learned.slice(0, LEARNED_MOST), counted.join("; ")];
+  const names = protocol === "3pc" ? [COURSE_NAMES] : [];
+  return [title, ...variant, end.sentence, ...end.learned.slice(0, LEARNED_MOST), ...names, counted.join("; ")];
 }
 
 const LEARNED_MOST = 6;

@@ -18,6 +18,10 @@ export const DECISIONS: Readonly<Record<Outcome, string>> = { committed: "commit
 /** Every node exchanges these with every other node. Without the names of the peers, the nodes share one caption. */
 export const ALL_TO_ALL: ReadonlySet<Message["kind"]> = new Set(["inquire", "undecided", "consult", "recovering"]);
 
+/** The names of the three requests in many courses. */
+export const COURSE_NAMES =
+  "The three phases are also called CAN-COMMIT (here PREPARE), PRE-COMMIT and DO-COMMIT (here COMMIT).";
+
 const VOTES = { yes: "YES", no: "NO", read: "READ-ONLY" } as const;
 
 const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {

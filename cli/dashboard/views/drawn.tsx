@@ -11,7 +11,7 @@ import { type Film, filmOf, type Moment } from "../../diagram/film.js";
 import { folded, outlined } from "../../diagram/folding.js";
 import { showOf } from "../../diagram/shows/show.js";
 import { spanText } from "../../diagram/spans.js";
-import { inTextbookTerms, variantText } from "../../diagram/terms.js";
+import { COURSE_NAMES, inTextbookTerms, variantText } from "../../diagram/terms.js";
 import { hrefOf, refine, route } from "../parts/route.js";
 import { Text } from "../parts/text.js";
 import { Player } from "../player/player.js";
@@ -178,6 +178,7 @@ function Cost({ costs, isCut }: CostProps) {
   return (
     <div class="card">
       <h2>{variantText(costs)}</h2>
+      {costs.protocol === "3pc" && <p class="faint">{COURSE_NAMES}</p>}
       <dl class="costs">
         <dt>Messages</dt>
         <dd>

@@ -110,3 +110,14 @@ t.test("a message that nobody took, a crash and its end are drawn", async (t) =>
   );
   t.match(svgOf(diagram), contains("up again"));
 });
+
+t.test("the trace of a three-phase commit has the names that courses use", async (t) => {
+  await using cluster = await open({ temporary: true, trace: true, replicas: 2 });
+  const drawn = async (protocol: "2pc" | "3pc") =>
+    diagramOf(await cluster.tracing.trace((await cluster.put("a", 1, { protocol })).txn));
+  const [two, three] = [await drawn("2pc"), await drawn("3pc")];
+  for (const draw of [textOf, svgOf]) {
+    t.match(draw(three), /CAN-COMMIT.*PRE-COMMIT.*DO-COMMIT/s);
+    t.notMatch(draw(two), /CAN-COMMIT|DO-COMMIT/);
+  }
+});
