@@ -31,7 +31,7 @@ import {
 } from "./file-operations.js";
 import { checkBound, checkKey, checkReadableKey } from "./keys.js";
 import { checkName, ULID } from "./names.js";
-import { checkInteger, checkMs } from "./numbers.js";
+import { checkInteger, checkMs, refuseSeconds } from "./numbers.js";
 import { TransactionSize } from "./transaction-size.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const satisfies readonly ProtocolName[];
@@ -246,7 +246,8 @@ function checkLife(record: Readonly<Record<string, unknown>>, name: string): Lif
   }
   if (ttlMs !== undefined) return { ttlMs: checkMs(ttlMs, `${name}.ttlMs`, 1, LIMITS.ttlMs) };
   if (expiresAt === undefined) return {};
-  return { expiresAt: checkMs(expiresAt, `${name}.expiresAt`, 1, Number.MAX_SAFE_INTEGER) };
+  const field = `${name}.expiresAt`;
+  return { expiresAt: refuseSeconds(checkMs(expiresAt, field, 1, Number.MAX_SAFE_INTEGER), field) };
 }
 
 /** Checks the option `ttlMs` of `update`, which must be valid even if the key exists. */

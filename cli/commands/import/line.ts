@@ -10,6 +10,7 @@ import { reviveValue } from "../../../runtime/encoding/values.js";
 import { checkConstraint } from "../../../runtime/validation/constraints.js";
 import { SOMETHING_STAGED } from "../../../runtime/validation/file-operations.js";
 import { checkPath } from "../../../runtime/validation/file-paths.js";
+import { refuseSeconds } from "../../../runtime/validation/numbers.js";
 import { checkTransaction, requireFields, requireObject } from "../../../runtime/validation/transactions.js";
 import { Problem } from "../../terminal/problem.js";
 import { EXPORT_FORMAT } from "../export/header.js";
@@ -105,7 +106,8 @@ function put(line: Fields): Asked {
   if (line.expiresAt === undefined) return checked(operation);
   if (typeof line.expiresAt !== "number")
     throw new AyesError("invalid", '"expiresAt" must be a number of milliseconds since 1970');
-  if (line.expiresAt <= Date.now()) return { kind: "operation", operation, expired: true };
+  if (refuseSeconds(line.expiresAt, '"expiresAt"') <= Date.now())
+    return { kind: "operation", operation, expired: true };
   return checked({ ...operation, expiresAt: Math.ceil(line.expiresAt) });
 }
 

@@ -243,6 +243,6 @@ function instant(text: string): number {
   // JavaScript takes 30 February for a day in March.
   if (at >= 0 && new Date(day).toJSON()?.startsWith(day)) return at;
   throw new InvalidArgumentError(
-    "Expected a time with its zone, such as 2030-01-31T09:00Z or 2030-01-31T10:00+01:00, or milliseconds since 1970.",
+    "Expected a time with its zone, such as 2030-01-31T09:00Z or 2030-01-31T10:00+01:00, or milliseconds since 1970. A number with fewer than 12 digits looks like seconds.",
   );
 }

@@ -14,7 +14,7 @@ import { compact } from "../../support/defined-properties.js";
 import { describe } from "../../support/json-shape.js";
 import { mustBe } from "../../validation/expectations.js";
 import { checkName } from "../../validation/names.js";
-import { checkInteger, checkMs } from "../../validation/numbers.js";
+import { checkInteger, checkMs, refuseSeconds } from "../../validation/numbers.js";
 import { requireOptions } from "../../validation/options.js";
 import { parsedBy } from "../../validation/schemas.js";
 import { checkId, requireFields, requireObject } from "../../validation/transactions.js";
@@ -168,7 +168,7 @@ function checkJobOptions(options: unknown): Record<string, unknown> {
 
 function checkTime(at: unknown): number {
   if (!(at instanceof Date) && typeof at !== "number") throw mustBe("at", "a Date, or milliseconds since 1970", at);
-  return checkInteger(Math.ceil(Number(at)), "at", 0, LAST_DATE);
+  return refuseSeconds(checkInteger(Math.ceil(Number(at)), "at", 0, LAST_DATE), "at");
 }
 
 /** `name` is undefined for the unnamed schedule of a queue. */
