@@ -4,6 +4,7 @@ import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { Log } from "../../runtime/api/log.js";
 import { liveNoteIn } from "../../runtime/cluster/data-folder/lock-note.js";
+import { OWNER_FAULTS } from "../../runtime/engines/calls/roles.js";
 import { tryOr } from "../../runtime/support/thrown-values.js";
 import { whyAway } from "../statements/families/status.js";
 import { shellWord } from "../statements/key-words.js";
@@ -68,7 +69,8 @@ async function openAndPrompt(flags: AyesFlags, hasNamedFolder: boolean): Promise
       `nothing was run, because these statements would not go to the URL from ${url.place}. ${remedies}`,
     );
   }
-  const cluster = await open({ trace: true, ...flags, log }).catch((error) => refuseSecond(error, flags.data));
+  const opening = open({ trace: true, ...flags, log }, { [OWNER_FAULTS]: true });
+  const cluster = await opening.catch((error) => refuseSecond(error, flags.data));
   const link = embedded(cluster);
   let served: { served: Serving; taken: boolean } | undefined;
   try {
@@ -127,7 +129,7 @@ async function banner(
     ...status.nodes
       .filter(({ state }) => state !== "up")
       .map((node) => `warning: ${node.id} ${node.state}: ${whyAway(node)}`),
-    ...firstCrash(status),
+    ...firstCrash({ ...status, chaos: true }),
     "Type help to list the commands. Press Ctrl-D to exit.",
   ];
 }

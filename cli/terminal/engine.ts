@@ -20,9 +20,9 @@ export type { OpenOptions };
 
 type OpenFlags = OpenOptions & { retain?: number; retainChanges?: number };
 
-/** Opens a cluster in this process. */
-export async function open(flags: OpenFlags): Promise<ReturningCluster> {
-  return (await import("../../runtime/client.js")).open({ ...openOptionsIn(flags), aborts: "return" });
+/** Opens a cluster in this process. `internal` holds the options that no flag sets. */
+export async function open(flags: OpenFlags, internal: Record<symbol, true> = {}): Promise<ReturningCluster> {
+  return (await import("../../runtime/client.js")).open({ ...openOptionsIn(flags), ...internal, aborts: "return" });
 }
 
 /** `registerCa` is a file here, and the other flags of a command may be among the options. */

@@ -8,6 +8,7 @@ import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../api/watches.js";
 import { isTraced } from "../diagnostics/tracing.js";
 import { lacksOnlyCoordinator, refuse, resultOfEarlier } from "../encoding/results.js";
+import { OWNER_FAULTS } from "../engines/calls/roles.js";
 import type { ClusterAdmin, ClusterEngine } from "../engines/engine.js";
 import { outcomeWithSends, whileSending } from "../engines/first-sends.js";
 import { withRecords } from "../engines/idempotency.js";
@@ -158,7 +159,7 @@ export class EmbeddedEngine implements ClusterEngine {
   /** The assembly, for calls that inject faults. */
   get #withChaos(): Assembly {
     const assembly = this.#opened;
-    if (this.#parts.options.chaos === true) return assembly;
+    if (this.#parts.options.chaos === true || OWNER_FAULTS in this.#parts.options) return assembly;
     throw new AyesError("no-chaos");
   }
 }

@@ -84,7 +84,7 @@ t.test("a pipe into `ayes`: results only, and the exit code", async (t) => {
     err: /stdin:1: error: unknown command "gett"\. Did you mean get\?/,
   });
   t.match(await local(["-e", "get a", "-e", "get a"]), { code: 0, out: "1\n1\n" });
-  t.match(await local([], "crash n1"), { code: 2, err: /Start the cluster with --chaos/ });
+  t.match(await local([], "crash n1"), { code: 0 });
   t.match(await local(["--json"], "get a; get nope"), { code: 1, out: /"value":1.*\n.*"found":false/ });
 });
 

@@ -25,7 +25,7 @@ export const FAULTS = {
   commands: {
     crash: {
       usage: "crash NODE [at POINT [targets NODE,NODE] [txn ID] [hit N]] [stay]",
-      says: "crash a node, now or at a protocol step (needs --chaos)",
+      says: "crash a node, now or at a protocol step",
       details: [
         "The supervisor restarts the node. With `stay`, the node stays down until you type `restart NODE`.",
         "With `at`, the node crashes the next time it reaches POINT. `txn` and `hit` select a transaction or the Nth time.",
@@ -51,22 +51,22 @@ export const FAULTS = {
     },
     pause: {
       usage: "pause NODE",
-      says: "freeze a node, so that it stops responding (needs --chaos)",
-      details: ["Nodes must run as processes: `ayes up --hosts processes --chaos`.", "Undo it with `resume`."],
+      says: "freeze a node, so that it stops responding",
+      details: ["Nodes must run as processes: start the cluster with `--hosts processes`.", "Undo it with `resume`."],
       examples: ["pause n1"],
       names: "node",
       parse: (input) => ({ kind: "pause", node: input.text("the node"), on: true }),
     },
     resume: {
       usage: "resume NODE",
-      says: "resume a paused node (needs --chaos)",
+      says: "resume a paused node",
       examples: ["resume n1"],
       names: "node",
       parse: (input) => ({ kind: "pause", node: input.text("the node"), on: false }),
     },
     cut: {
       usage: "cut NODE NODE",
-      says: "drop all messages between two nodes (needs --chaos)",
+      says: "drop all messages between two nodes",
       details: [
         "The nodes are not notified, so each sees the other as slow.",
         "The link stays cut across restarts, until you type `mend`.",
@@ -77,14 +77,14 @@ export const FAULTS = {
     },
     mend: {
       usage: "mend NODE NODE",
-      says: "undo `cut` and `delay` between two nodes (needs --chaos)",
+      says: "undo `cut` and `delay` between two nodes",
       examples: ["mend n1 n2"],
       names: "node",
       parse: (input) => ({ kind: "link", between: endsIn(input), state: "whole" }),
     },
     delay: {
       usage: "delay NODE NODE TIME",
-      says: "delay all messages between two nodes (needs --chaos)",
+      says: "delay all messages between two nodes",
       details: [
         "TIME is at most one minute: 500 (milliseconds), 5s or 1m.",
         "Messages keep their order. Undo the delay with `mend`.",

@@ -51,7 +51,7 @@ export const STATUS = {
       const cluster = await session.cluster();
       const status = await cluster.status();
       // A node that hangs would delay the answer a second time.
-      const mayStep = session.isAtTerminal && status.chaos && status.nodes.every(({ state }) => state === "up");
+      const mayStep = session.isAtTerminal && status.nodes.every(({ state }) => state === "up");
       const held = mayStep ? await cluster.held().catch(() => undefined) : undefined;
       const obstacles = obstaclesIn(status, held?.stepping);
       return { kind: "status", status: node === undefined ? status : ofNode(status, node), obstacles };

@@ -28,7 +28,7 @@ export const STEPPING = {
   commands: {
     step: {
       usage: "step [next | ID | list | on [TXN] | off | TXN]",
-      says: "run the protocol one step at a time (needs --chaos)",
+      says: "run the protocol one step at a time",
       details: [
         "on      hold all messages, log flushes and timeouts from now on",
         "TXN     hold only those of one transaction. You can start the transaction later, with `tx --id TXN ...`",

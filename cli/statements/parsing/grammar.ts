@@ -52,7 +52,7 @@ const GROUPS: Readonly<Record<string, readonly CommandName[]>> = {
   Inspection: ["status", "trace", "locks", "log"],
   "Manual voting": ["validator", "ballots", "vote"],
   Recovery: ["doubt", "restart", "repair", "node"],
-  "With --chaos": ["crash", "pause", "resume", "cut", "mend", "delay", "step"],
+  Chaos: ["crash", "pause", "resume", "cut", "mend", "delay", "step"],
   "This prompt": ["help", "timing", "quit"],
 };
 
@@ -65,7 +65,8 @@ const TOPICS: Readonly<Record<string, string>> = {
   Inspection: "These commands show the nodes, their locks and their logs, and the messages of a transaction.",
   "Manual voting": "A rule or a person can decide how a replica votes.",
   Recovery: "These commands resolve in-doubt transactions, and restart, repair or replace nodes.",
-  "With --chaos": "These commands inject faults. They need a cluster that was started with --chaos.",
+  Chaos:
+    "These commands inject faults. They work at the prompt that has started the cluster. Any other client needs a cluster that was started with --chaos.",
   "This prompt": "These commands control the prompt, and do not reach the cluster.",
   "Other names": "Each of these names means the same as the command next to it.",
   "2pc":
@@ -77,7 +78,7 @@ const TOPICS: Readonly<Record<string, string>> = {
 /** Finds a topic by its heading, or by the last word of the heading. */
 export function topicNamed(words: string): string | undefined {
   const typed = words.toLowerCase().replaceAll("--", "");
-  return Object.keys(TOPICS).find((topic) => ` ${topic.toLowerCase().replace("--", "")}`.endsWith(` ${typed}`));
+  return Object.keys(TOPICS).find((topic) => ` ${topic.toLowerCase()}`.endsWith(` ${typed}`));
 }
 
 function topicText(topic: string): string {

@@ -12,6 +12,12 @@ export type Grant = { readonly role: Role; readonly prefixes?: readonly Key[] };
 /** The rights of every caller when there are no tokens. */
 export const EVERYTHING: Grant = { role: "admin" };
 
+/**
+ * An option of `open` that allows faults to the process that has opened the cluster. Unlike `chaos`, it changes no default, and the status
+ * does not offer faults to clients. A server checks its own `chaos` for each of their calls.
+ */
+export const OWNER_FAULTS: unique symbol = Symbol("owner faults");
+
 export function includes(role: Role, needed: Role): boolean {
   return ROLES.indexOf(role) >= ROLES.indexOf(needed);
 }

@@ -41,7 +41,7 @@ t.test("an id that has run before", async (t) => {
   t.equal((await cluster.get("stock")).value, -2);
 });
 
-t.test("the banner suggests a first crash only with --chaos", async (t) => {
+t.test("the banner of a client suggests a first crash only with --chaos", async (t) => {
   const status = await cluster.status();
   t.match(firstCrash(status), [/`crash c1 at after-decision stay`.*`restart c1`/]);
   t.same(firstCrash({ ...status, chaos: false }), []);

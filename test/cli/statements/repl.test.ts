@@ -11,6 +11,8 @@ import { complete, type Names } from "../../../cli/statements/complete.js";
 import { TypeAhead } from "../../../cli/statements/repl.js";
 import { PATIENCE_MS, until } from "../../../cli/terminal/polling.js";
 import type { Key } from "../../../runtime/api/operations.js";
+import { connect } from "../../fixture.js";
+import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
@@ -191,6 +193,28 @@ class Terminal {
     return new Promise((resolve) => this.#child.once("close", resolve));
   }
 }
+
+t.test("faults need no --chaos at the prompt of the cluster, but its clients still do", { skip: noPty }, async (t) => {
+  const owner = new Terminal(t, temporaryFolder(t), ["--port", "0", "--replicas", "1"]);
+  const [url = ""] = /http:\S+\d/.exec(await owner.see(/in threads; data in .*; dashboard at http:\S+\//)) ?? [];
+  await owner.see(/For a first crash.*ayes> /s);
+  owner.type("crash c1 stay\r");
+  await owner.see(/c1 .*restart c1.*ayes> /s);
+
+  await using client = await connect(url);
+  t.match(await client.status(), { chaos: false, nodes: [{ id: "c1", state: "held" }, { state: "up" }] });
+  for (const fault of [() => client.crash("n1"), () => client.cut("c1", "n1", true), () => client.step({})])
+    await t.rejects<unknown>(fault(), { code: "no-chaos" });
+  const post = async (path: string, word: string, body: object): Promise<string> => {
+    const headers = { "content-type": "application/json", "x-ayes": word };
+    return (await fetch(url + path, { method: "POST", headers, body: JSON.stringify(body) })).text();
+  };
+  t.match(await post("/v1/nodes/n1/crash", "chaos", {}), /no-chaos/);
+  t.match(await post("/v1/room/crash", "room", { at: "now" }), /no-chaos/);
+  t.match(await post("/v1/statements", "statement", { text: "crash n1" }), /fault injection is disabled/);
+  owner.type("quit\r");
+  t.equal(await owner.ended(), 0);
+});
 
 t.test("a person at a terminal", { skip: noPty }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "ayes-repl-"));
