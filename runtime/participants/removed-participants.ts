@@ -3,6 +3,7 @@
 import { AyesError } from "../api/errors.js";
 import type { Doubts } from "../api/in-doubt.js";
 import type { Judge } from "../api/participants.js";
+import { transactionOf } from "../encoding/ids.js";
 import { checkId } from "../validation/transactions.js";
 import type { Coordinator } from "./coordinator.js";
 import { unavailable } from "./error-labels.js";
@@ -43,7 +44,7 @@ async function forgetRemovedStores(
   service: Coordinator | undefined,
   coordinator?: Judge,
 ): Promise<{ txn: string; nodes: string[] }> {
-  const id = checkId(txn);
+  const id = transactionOf(checkId(txn));
   const reports = (await service?.lookForAll()) ?? [];
   const deciding = reports.flatMap(({ store }): Judge[] => {
     const member = service?.known(store);

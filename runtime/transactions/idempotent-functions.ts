@@ -5,7 +5,7 @@ import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { ReadResult } from "../api/reads.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
-import { madeAt } from "../encoding/ids.js";
+import { madeAt, reservedId, transactionOf } from "../encoding/ids.js";
 import { type FunctionCall, functionRecord, headerKeyIn, idReused, RETENTION_MS } from "../engines/idempotency.js";
 import { describe } from "../support/json-shape.js";
 import { requireRecord } from "../validation/options.js";
@@ -52,6 +52,7 @@ export class Answers {
     }
     if (asked === undefined || typeof work !== "function") return await run(work, rest);
     const id = checkId(asked);
+    if (transactionOf(id) !== id) throw reservedId(id);
     const call = callOf();
     const earlier = this.#running.get(id);
     const ending = (async () => {

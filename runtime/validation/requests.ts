@@ -13,6 +13,7 @@ import {
 import type { StepPlan } from "../api/cluster/stepping.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
+import { transactionOf } from "../encoding/ids.js";
 import { UNDECODED } from "../encoding/values.js";
 import { pointsOf, takesTargets } from "./crash-points.js";
 import { checkChoice, mustBe } from "./expectations.js";
@@ -65,7 +66,7 @@ export function checkPlan(plan: unknown = {}): CrashPlan {
   return {
     ...(at !== undefined && { at: checkChoice(at, POINT_NAMES, "at") }),
     ...(targets !== undefined && { targets: checkTargets(targets) }),
-    ...(txn !== undefined && { txn: checkId(txn, "txn") }),
+    ...(txn !== undefined && { txn: transactionOf(checkId(txn, "txn")) }),
     ...(hit !== undefined && { hit: checkInteger(hit, "hit", 1, Number.MAX_SAFE_INTEGER) }),
     ...(restart !== undefined && { restart: checkFlag(restart, "restart") }),
   };
@@ -138,7 +139,7 @@ export function checkFlag(flag: unknown, name: string): boolean {
 export function checkStepPlan(plan: unknown): StepPlan | undefined {
   if (plan === "off") return undefined;
   const record = requireObject(plan, "the step plan", ["txn"]);
-  return record.txn === undefined ? {} : { txn: checkId(record.txn, "txn") };
+  return record.txn === undefined ? {} : { txn: transactionOf(checkId(record.txn, "txn")) };
 }
 
 export function checkHeldNumber(id: unknown): number {

@@ -3,6 +3,7 @@
 import type { TraceQuery, TraceSummary } from "../api/cluster/tracing.js";
 import { explain, reasonText } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
+import { transactionOf } from "../encoding/ids.js";
 import { checkChoice, mustBe } from "./expectations.js";
 import { checkInteger, checkMs } from "./numbers.js";
 import { requireObject } from "./transactions.js";
@@ -33,7 +34,7 @@ export function fitsTraceQuery(summary: TraceSummary, asked: TraceQuery, now: nu
   ];
   return (
     (asked.internal !== false || !summary.internal) &&
-    (id === undefined || summary.txn.includes(id)) &&
+    (id === undefined || summary.txn.includes(transactionOf(id))) &&
     (key === undefined || names.some((name) => name.includes(key))) &&
     (node === undefined || summary.nodes.includes(node)) &&
     (outcome === undefined || summary.outcome === outcome) &&

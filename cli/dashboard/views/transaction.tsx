@@ -56,7 +56,7 @@ export function TransactionView({ txn }: { txn: string }) {
 function useSummary(txn: string, isTraced: boolean): TraceSummary | undefined {
   const read = () => ask<{ traces: TraceSummary[] }>("v1/traces", { id: txn });
   const { answer } = usePolled(read, `${txn} ${isTraced}`, SELDOM_MS);
-  return answer?.traces.find((trace) => trace.txn === txn);
+  return answer?.traces.find((trace) => txn === trace.txn || txn.startsWith(`${trace.txn}.batch.`));
 }
 
 /** The keys and files that the transaction is about. */

@@ -7,6 +7,7 @@ import { AyesError, causeOf, explain, nextAfter, sentences, type Why } from "../
 import type { ForcedOutcome } from "../../../runtime/api/in-doubt.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
 import { contradicted, heuristicsText } from "../../../runtime/cluster/tracing/trace-heuristics.js";
+import { transactionOf } from "../../../runtime/encoding/ids.js";
 import { withIdAdvice } from "../../../runtime/engines/idempotency.js";
 import { listed } from "../../../runtime/support/text.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
@@ -283,7 +284,7 @@ function isOpen({ outcome }: Ending | OutcomeAnswer): boolean {
 }
 
 async function preparedAt(cluster: ReturningCluster, txn: string): Promise<string[]> {
-  const { phases = {} } = (await cluster.status()).inDoubt.find((doubt) => doubt.txn === txn) ?? {};
+  const { phases = {} } = (await cluster.status()).inDoubt.find((doubt) => doubt.txn === transactionOf(txn)) ?? {};
   return Object.keys(phases).filter((node) => phases[node] === "prepared" || phases[node] === "precommitted");
 }
 
@@ -293,9 +294,10 @@ async function forcedFor(cluster: ReturningCluster, txn: string): Promise<readon
     Promise.try(() => cluster.status()),
     Promise.try(() => cluster.tracing.traces({ id: txn })),
   ]);
-  const open = status.status === "fulfilled" ? status.value.forced?.filter((one) => one.txn === txn) : undefined;
+  const open =
+    status.status === "fulfilled" ? status.value.forced?.filter((one) => one.txn === transactionOf(txn)) : undefined;
   if (open?.length) return open;
-  return (traces.status === "fulfilled" && traces.value.find((one) => one.txn === txn)?.forced) || [];
+  return (traces.status === "fulfilled" && traces.value.find((one) => one.txn === transactionOf(txn))?.forced) || [];
 }
 
 /** The usual text would say that nothing was written, and advise a retry. */

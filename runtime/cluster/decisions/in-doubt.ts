@@ -17,6 +17,7 @@ import type { Outcome, Position, TxnId } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import type { Doubt, DoubtEvidence, Doubts, ForcedOutcome, Order, ResolveOptions } from "../../api/in-doubt.js";
 import type { Log } from "../../api/log.js";
+import { transactionOf } from "../../encoding/ids.js";
 import { shownLocks } from "../../encoding/user-keys.js";
 import type { Call, NodeDoubts } from "../../nodes/control.js";
 import { type Child, callIfUp } from "../../nodes/supervisor/child.js";
@@ -99,7 +100,7 @@ export class DoubtService implements Doubts {
 
   async resolve(txn: string, order: Order, options: ResolveOptions): Promise<Doubt> {
     this.#requireOpen();
-    const id = checkId(txn);
+    const id = transactionOf(checkId(txn));
     const { outcome, reason, nodes, by } = checkOrder(order, options);
     this.#stored.forget();
     const accounts = await this.#accountsOf(id);
@@ -133,7 +134,7 @@ export class DoubtService implements Doubts {
 
   async forget(txn: string): Promise<{ txn: string; nodes: string[] }> {
     this.#requireOpen();
-    const id = checkId(txn);
+    const id = transactionOf(checkId(txn));
     const accounts = (await this.#look()).get(id);
     const gone = accounts ? [] : await this.#stores.forget(id);
     if (gone.length > 0) return { txn: id, nodes: gone.map(laneOf) };

@@ -7,6 +7,7 @@ import { SETTINGS } from "../../../actors/waits/timeouts.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import type { Trace, TraceQuery, TraceSummary } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
+import { transactionOf } from "../../encoding/ids.js";
 import { shownKey, shownLocks } from "../../encoding/user-keys.js";
 import { checkId } from "../../validation/transactions.js";
 import { roleOf } from "../data-folder/cluster-file.js";
@@ -27,7 +28,7 @@ export async function historyOfFolder(folder: string): Promise<History> {
  * no id.
  */
 export async function traceOfFolder(folder: string, txn: string): Promise<{ trace: Trace; nodes: PastNode[] }> {
-  const about = checkId(txn);
+  const about = transactionOf(checkId(txn));
   const history = new FolderHistory(await readStores(folder, about));
   return { trace: history.trace(about), nodes: history.past.nodes };
 }
@@ -114,7 +115,7 @@ class FolderHistory implements History {
 
   /** As it was drawn while it ran. The logs have the last word: the end may not have been written down there. */
   trace(asked: string): Trace {
-    const txn = checkId(asked);
+    const txn = transactionOf(checkId(asked));
     const [heard, book] = [this.#traces.heard(txn), this.#bookOf((other) => other === txn)];
     if (!heard) return book.trace(txn);
     const [logged] = book.list();

@@ -4,6 +4,7 @@ import type { LogRecord } from "../../../actors/record.js";
 import type { Change, NodeId, Position, TxnId } from "../../../actors/transaction.js";
 import type { Step, Trace, TraceQuery, TraceSummary } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
+import { transactionOf } from "../../encoding/ids.js";
 import { shownLocks } from "../../encoding/user-keys.js";
 import { checkId } from "../../validation/transactions.js";
 import { findTraces, provenStep, summaryOf } from "../tracing/trace-summary.js";
@@ -58,7 +59,7 @@ export class LogBook {
   }
 
   trace(asked: string): Trace {
-    const txn = checkId(asked);
+    const txn = transactionOf(checkId(asked));
     if (!this.#items.has(txn)) throw new AyesError("not-found", `the logs have no record of transaction ${txn}`);
     return { txn, source: "logs", nodes: this.#nodes, steps: this.#steps(txn), lives: [] };
   }

@@ -7,6 +7,7 @@ import type { JournalLine } from "../../api/cluster/journal.js";
 import type { Heading, RecordingEntry } from "../../api/cluster/recording.js";
 import type { Step, Trace, TraceQuery, TraceSummary } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
+import { transactionOf } from "../../encoding/ids.js";
 import { shownLocks } from "../../encoding/user-keys.js";
 import { journalText } from "../../nodes/instrumentation/journal-text.js";
 import { cutLine, splitByTransaction } from "../../nodes/instrumentation/trace-filter.js";
@@ -99,7 +100,7 @@ class RecordedHistory implements History {
   }
 
   trace(asked: string): Trace {
-    const txn = checkId(asked);
+    const txn = transactionOf(checkId(asked));
     const steps = this.#steps(txn);
     if (steps.length === 0) throw new AyesError("not-found", `transaction ${txn} is not in the recording`);
     const [first, last] = [Math.min(...steps.map(({ at }) => at)), Math.max(...steps.map(({ at }) => at))];

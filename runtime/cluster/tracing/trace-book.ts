@@ -7,6 +7,7 @@ import type { Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../api/cluster/journal.js";
 import type { Life, Step, Trace, TraceQuery, TraceSummary } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
+import { transactionOf } from "../../encoding/ids.js";
 import { cutLine, splitByTransaction } from "../../nodes/instrumentation/trace-filter.js";
 import { Bounded } from "../../support/bounded-map.js";
 import { heapBytesOf } from "../../support/heap-size.js";
@@ -96,7 +97,7 @@ export class TraceBook {
   }
 
   async trace(asked: string): Promise<Trace> {
-    const txn = checkId(asked);
+    const txn = transactionOf(checkId(asked));
     const heard = this.heard(txn);
     if (heard) return heard;
     const told = this.#kept.get(txn) ?? [];

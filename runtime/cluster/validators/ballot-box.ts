@@ -12,6 +12,7 @@ import type { Consider, VerdictReport } from "../../../actors/message.js";
 import type { Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Ballot, Cast } from "../../api/cluster/ballots.js";
 import { AyesError, UNANSWERED } from "../../api/errors.js";
+import { transactionOf } from "../../encoding/ids.js";
 import { type Clock, dateBy } from "../../nodes/clock.js";
 import { Bounded } from "../../support/bounded-map.js";
 import { checkFlag, checkReason } from "../../validation/requests.js";
@@ -117,7 +118,7 @@ export class BallotBox {
 
   /** Answers a ballot. Throws `not-waiting` if it is not open, and for bad input. */
   cast(txn: unknown, node: unknown, yes: unknown, reason?: unknown): Cast {
-    const [id, voter] = [checkId(txn, "txn"), checkVoter(node, this.#options.shape)];
+    const [id, voter] = [transactionOf(checkId(txn, "txn")), checkVoter(node, this.#options.shape)];
     const [vote, said] = [checkFlag(yes, "yes") ? "commit" : "abort", checkReason(reason)] as const;
     const ballot = this.#waiting.get(nameOf(id, voter));
     if (!ballot) throw new AyesError("not-waiting", this.#whyNot(id, voter), { node: voter });

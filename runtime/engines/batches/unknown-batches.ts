@@ -1,7 +1,7 @@
 /**
  * Answers for a write whose batch has an unknown outcome. Its caller must not get the id of the batch: if the caller repeated its own
  * write under that id, `outcome` would tell the other callers that their writes have committed. So each write gets a separate id, which
- * consists of the id of the batch and a fingerprint of the write. Any process can resolve such an id.
+ * consists of the id of the batch and a fingerprint of the write. Any process can resolve such an id, and no other call may use it.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,24 +9,24 @@ import { asAyesError, isTransient, type Why } from "../../api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import { CANCELLED, unlessAborted } from "../../async/abort-signals.js";
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
+import { batchedWriteId, reservedId, transactionOf } from "../../encoding/ids.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { checkTransaction } from "../../validation/transactions.js";
 import type { Engine } from "../engine.js";
-import { idReused, sqlRecord } from "../idempotency.js";
+import { sqlRecord } from "../idempotency.js";
 import { retryBackoffMs } from "../retries.js";
-
-const WRITE_ID = /^([0-9A-Z]{26})\.batch\.\d+$/;
 
 /** The reason of the batch may concern another write. */
 export const BATCH_ABORTED: Why = { code: "abandoned", detail: "the write was part of a batch that has aborted" };
 
 export function idInBatch(batch: string, operations: readonly Operation[], checks: readonly Check[] = []): string {
-  return `${batch}.batch.${sqlRecord.encode(checkTransaction(operations, { checks }))}`;
+  return batchedWriteId(batch, sqlRecord.encode(checkTransaction(operations, { checks })));
 }
 
 /** The id of the batch, if this is the id of one of its writes. */
 export function batchOf(id: unknown): string | undefined {
-  return typeof id === "string" && id.length > 26 ? WRITE_ID.exec(id)?.[1] : undefined;
+  const txn = typeof id === "string" ? transactionOf(id) : undefined;
+  return txn === id ? undefined : txn;
 }
 
 export async function outcomeInBatch(engine: Engine, batch: string, txn: string): Promise<OutcomeAnswer> {
@@ -45,8 +45,7 @@ export async function repeatInBatch(
   options: TransactOptions,
 ): Promise<Result> {
   const { id: txn = "", deadlineMs, signal } = checkTransaction(operations, options);
-  if (txn !== idInBatch(batch, operations, options.checks))
-    return { outcome: "aborted", txn, why: { ...idReused(txn).why, detail: "the id belongs to a different write" } };
+  if (txn !== idInBatch(batch, operations, options.checks)) throw reservedId(txn);
   const deadline = new Deadline(deadlineMs);
   const ended = await unlessAborted(signal, resolveBatch(engine, batch, operations, deadline), () => CANCELLED);
   if (ended === "committed") return { outcome: ended, txn: batch };

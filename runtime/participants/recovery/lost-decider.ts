@@ -4,6 +4,7 @@ import { AyesError } from "../../api/errors.js";
 import type { Doubt, Doubts } from "../../api/in-doubt.js";
 import type { Log } from "../../api/log.js";
 import type { CustomParticipant, Ending, Judge, PreparedBranch } from "../../api/participants.js";
+import { transactionOf } from "../../encoding/ids.js";
 import { checkOrder } from "../../validation/heuristic-decisions.js";
 import { checkId } from "../../validation/transactions.js";
 import type { Member } from "../member.js";
@@ -25,7 +26,7 @@ export async function endLost(
   { members, judges, log }: LostOptions,
   ...[txn, order, options]: Parameters<Doubts["resolve"]>
 ): Promise<Doubt | undefined> {
-  const id = checkId(txn);
+  const id = transactionOf(checkId(txn));
   const { outcome, reason, by } = checkOrder(order, options);
   const found = (await Promise.all(members.map((member) => promisedIn(member, id)))).flat();
   const all = found.map(({ branch }) => branch);

@@ -6,6 +6,7 @@ import { LIMITS } from "../../../api/limits.js";
 import type { OutcomeAnswer, TransactOptions } from "../../../api/operations.js";
 import type { ReturningStore } from "../../../api/store.js";
 import { sha256 } from "../../../encoding/file-contents.js";
+import { transactionOf } from "../../../encoding/ids.js";
 import { lacksOnlyCoordinator } from "../../../encoding/results.js";
 import { SENDER } from "../../../engines/batches/batch.js";
 import { FROM_HEADER, type HeaderKey } from "../../../engines/idempotency.js";
@@ -38,6 +39,8 @@ export function idempotencyKeyOf(request: Request): HeaderKey | undefined {
 export function withIdempotencyKey(request: Request, options: TransactOptions, ignoresChecks = false): TransactOptions {
   const header = options.id === undefined ? idempotencyKeyOf(request) : undefined;
   if (!header) return { ...options, ...{ [SENDER]: tokens.get(request.env.incoming) ?? "" } };
+  // Only the batch knows whether a write with such an id has committed.
+  if (transactionOf(header.key) !== header.key) return { ...options, id: header.key };
   return { ...options, id: header.key, ...{ [FROM_HEADER]: { ...header, ignoresChecks } } };
 }
 

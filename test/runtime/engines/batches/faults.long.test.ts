@@ -44,7 +44,7 @@ t.test("a batch has committed, and its response is lost", async (t) => {
   t.same(await other.outcome(a.txn), { outcome: "committed", txn: a.txn }, "another process can look it up");
   const { version } = await other.get("a");
   t.same(await other.transact(add("a"), { id: a.txn }), { outcome: "committed", txn: version });
-  t.match(await other.transact(add("c"), { id: a.txn }), { outcome: "aborted", why: { code: "id-reused" } });
+  await t.rejects(other.transact(add("c"), { id: a.txn }), { code: "invalid", message: /reserved for batched writes/ });
   t.same(await valuesOf(other, "a", "b", "c"), [1, 1, undefined], "a repetition writes nothing");
 });
 
