@@ -26,7 +26,12 @@ export function positionAfter(cluster: string, { position, txn }: Pick<Change, "
 
 /** The position after all commits of a cluster up to this number. */
 export function positionAfterAll(cluster: string, position: Position): string {
-  return positionText(`${cluster}.${ALL}`, position);
+  return positionText(placeAfterAll(cluster), position);
+}
+
+/** The part of such a position before its number. */
+export function placeAfterAll(cluster: string): string {
+  return `${cluster}.${ALL}`;
 }
 
 /** How a watch of a cluster resumes: it reads the changes above `since`, and `unseen` removes those that precede its position. */

@@ -6,7 +6,7 @@ import type { Check as CoreCheck, KeyRange, NodeId } from "../../actors/transact
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Reading, ReadResult, ScanPage, ScanQuery, Snapshot, SnapshotScan } from "../api/reads.js";
-import { positionAfterAll } from "../encoding/positions.js";
+import { positionText } from "../encoding/positions.js";
 import type { ReadAnswer } from "../encoding/results.js";
 import { shownKey, shownRange } from "../encoding/user-keys.js";
 import { decodeValue, Encoded } from "../encoding/values.js";
@@ -91,7 +91,7 @@ export function snapshotOf(
 ): Snapshot {
   const decode: typeof decodeValue = undecoded ? (value) => new Encoded(value) as never : decodeValue;
   const { replica, waited, values } = answer;
-  const position = positionAfterAll(cluster, answer.position);
+  const position = positionText(cluster, answer.position);
   const reading = { replica, read, waited, position };
   const entries = keys.map((key, index): ReadResult => {
     const stored = values[index];

@@ -7,6 +7,7 @@ import type { StoreReader } from "../../../storage/reader.js";
 import { AyesError } from "../../api/errors.js";
 import type { Snapshot } from "../../api/reads.js";
 import { handled } from "../../async/handled-promises.js";
+import { placeAfterAll } from "../../encoding/positions.js";
 import { type ReadAnswer, readOf } from "../../encoding/results.js";
 import type { ReadQuestion } from "../../validation/reads.js";
 import { type CheckedSnapshot, questionOf, snapshotOf } from "../../validation/reads.js";
@@ -56,7 +57,7 @@ export class DirectReads {
     const question = questionOf(checked, { consistency: read, replica, deadlineMs });
     const answer = this.#answer(question, ask);
     if (!answer) return ask(question);
-    const snapshot = snapshotOf(checked, answer, { read, cluster: this.#cluster, undecoded });
+    const snapshot = snapshotOf(checked, answer, { read, cluster: placeAfterAll(this.#cluster), undecoded });
     const pause = this.#yielding.after(answer.values.length, answer.pages);
     return pause ? pause.then(() => snapshot) : snapshot;
   }

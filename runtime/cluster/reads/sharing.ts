@@ -14,6 +14,7 @@ import type { Key } from "../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { Admission } from "../../async/admission.js";
 import { Deadline } from "../../async/deadline.js";
+import { placeAfterAll } from "../../encoding/positions.js";
 import { type ReadAnswer, refuse } from "../../encoding/results.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import type { StartHost } from "../../nodes/hosts/host.js";
@@ -62,7 +63,7 @@ export class Sharing {
     const how = checkReadOptions(options);
     const checked = checkSnapshot(query);
     return this.#reads.snapshot(checked, how, async (question) => {
-      return snapshotOf(checked, await this.#ask(question), { ...how, cluster: this.#cluster });
+      return snapshotOf(checked, await this.#ask(question), { ...how, cluster: placeAfterAll(this.#cluster) });
     });
   }
 

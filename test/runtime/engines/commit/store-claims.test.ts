@@ -3,6 +3,7 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import { StoreClaims } from "../../../../runtime/cluster/commit/last-resource-decisions.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { positionAfter } from "../../../../runtime/encoding/positions.js";
 import { open, settled } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
@@ -20,9 +21,14 @@ t.test("the replicas hold a transaction until the store has decided it", async (
   const committing = begin(first);
   const position = await decisions.promised(first);
   t.match(position, /\.\d+$/);
+  const [name = "", number] = String(position).split(".");
   t.equal(await Promise.race([committing, cluster.status().then(() => "open")]), "open", "nobody has decided it");
   await decisions.settle(first, "committed", position);
-  t.match(await committing, { outcome: "committed", txn: first, position });
+  t.match(await committing, {
+    outcome: "committed",
+    txn: first,
+    position: positionAfter(name, { position: Number(number), txn: first }),
+  });
   t.match(await cluster.get("a"), { value: 1, version: first });
   await decisions.settle(first, "committed", position);
   t.match(await cluster.outcome(first), { outcome: "committed" }, "what is told again changes nothing");
