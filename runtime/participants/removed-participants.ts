@@ -3,7 +3,7 @@
 import { AyesError } from "../api/errors.js";
 import type { Doubts } from "../api/in-doubt.js";
 import type { Judge } from "../api/participants.js";
-import { transactionOf } from "../encoding/ids.js";
+import { transactionOf } from "../encoding/batch-ids.js";
 import { checkId } from "../validation/transactions.js";
 import type { Coordinator } from "./coordinator.js";
 import { unavailable } from "./error-labels.js";

@@ -13,7 +13,7 @@ import {
 import type { StepPlan } from "../api/cluster/stepping.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
-import { transactionOf } from "../encoding/ids.js";
+import { transactionOf } from "../encoding/batch-ids.js";
 import { UNDECODED } from "../encoding/values.js";
 import { pointsOf, takesTargets } from "./crash-points.js";
 import { checkChoice, mustBe } from "./expectations.js";

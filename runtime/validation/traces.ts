@@ -3,7 +3,7 @@
 import type { TraceQuery, TraceSummary } from "../api/cluster/tracing.js";
 import { explain, reasonText } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
-import { transactionOf } from "../encoding/ids.js";
+import { transactionOf } from "../encoding/batch-ids.js";
 import { checkChoice, mustBe } from "./expectations.js";
 import { checkInteger, checkMs } from "./numbers.js";
 import { requireObject } from "./transactions.js";

@@ -3,6 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { titleOf } from "../../../runtime/cluster/tracing/trace-title.js";
+import { transactionOf } from "../../../runtime/encoding/batch-ids.js";
 import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { ask, part } from "../live/ask.js";
 import { cluster } from "../live/cluster.js";
@@ -56,7 +57,7 @@ export function TransactionView({ txn }: { txn: string }) {
 function useSummary(txn: string, isTraced: boolean): TraceSummary | undefined {
   const read = () => ask<{ traces: TraceSummary[] }>("v1/traces", { id: txn });
   const { answer } = usePolled(read, `${txn} ${isTraced}`, SELDOM_MS);
-  return answer?.traces.find((trace) => txn === trace.txn || txn.startsWith(`${trace.txn}.batch.`));
+  return answer?.traces.find((trace) => trace.txn === transactionOf(txn));
 }
 
 /** The keys and files that the transaction is about. */

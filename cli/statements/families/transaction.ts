@@ -7,7 +7,7 @@ import { AyesError, causeOf, explain, nextAfter, sentences, type Why } from "../
 import type { ForcedOutcome } from "../../../runtime/api/in-doubt.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
 import { contradicted, heuristicsText } from "../../../runtime/cluster/tracing/trace-heuristics.js";
-import { transactionOf } from "../../../runtime/encoding/ids.js";
+import { transactionOf } from "../../../runtime/encoding/batch-ids.js";
 import { withIdAdvice } from "../../../runtime/engines/idempotency.js";
 import { listed } from "../../../runtime/support/text.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";

@@ -17,7 +17,7 @@ import type { Outcome, Position, TxnId } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import type { Doubt, DoubtEvidence, Doubts, ForcedOutcome, Order, ResolveOptions } from "../../api/in-doubt.js";
 import type { Log } from "../../api/log.js";
-import { transactionOf } from "../../encoding/ids.js";
+import { transactionOf } from "../../encoding/batch-ids.js";
 import { shownLocks } from "../../encoding/user-keys.js";
 import type { Call, NodeDoubts } from "../../nodes/control.js";
 import { type Child, callIfUp } from "../../nodes/supervisor/child.js";

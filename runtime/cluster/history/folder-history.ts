@@ -7,7 +7,7 @@ import { SETTINGS } from "../../../actors/waits/timeouts.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import type { Trace, TraceQuery, TraceSummary } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
-import { transactionOf } from "../../encoding/ids.js";
+import { transactionOf } from "../../encoding/batch-ids.js";
 import { shownKey, shownLocks } from "../../encoding/user-keys.js";
 import { checkId } from "../../validation/transactions.js";
 import { roleOf } from "../data-folder/cluster-file.js";

@@ -4,7 +4,7 @@ import type { LogRecord } from "../../../actors/record.js";
 import type { Change, NodeId, Position, TxnId } from "../../../actors/transaction.js";
 import type { Step, Trace, TraceQuery, TraceSummary } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
-import { transactionOf } from "../../encoding/ids.js";
+import { transactionOf } from "../../encoding/batch-ids.js";
 import { shownLocks } from "../../encoding/user-keys.js";
 import { checkId } from "../../validation/transactions.js";
 import { findTraces, provenStep, summaryOf } from "../tracing/trace-summary.js";

@@ -7,7 +7,7 @@ import type { JournalLine } from "../../api/cluster/journal.js";
 import type { Heading, RecordingEntry } from "../../api/cluster/recording.js";
 import type { Step, Trace, TraceQuery, TraceSummary } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
-import { transactionOf } from "../../encoding/ids.js";
+import { transactionOf } from "../../encoding/batch-ids.js";
 import { shownLocks } from "../../encoding/user-keys.js";
 import { journalText } from "../../nodes/instrumentation/journal-text.js";
 import { cutLine, splitByTransaction } from "../../nodes/instrumentation/trace-filter.js";

@@ -7,7 +7,7 @@ import type { Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../api/cluster/journal.js";
 import type { Life, Step, Trace, TraceQuery, TraceSummary } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
-import { transactionOf } from "../../encoding/ids.js";
+import { transactionOf } from "../../encoding/batch-ids.js";
 import { cutLine, splitByTransaction } from "../../nodes/instrumentation/trace-filter.js";
 import { Bounded } from "../../support/bounded-map.js";
 import { heapBytesOf } from "../../support/heap-size.js";

@@ -12,7 +12,7 @@ import type { Consider, VerdictReport } from "../../../actors/message.js";
 import type { Millis, NodeId, TxnId } from "../../../actors/transaction.js";
 import type { Ballot, Cast } from "../../api/cluster/ballots.js";
 import { AyesError, UNANSWERED } from "../../api/errors.js";
-import { transactionOf } from "../../encoding/ids.js";
+import { transactionOf } from "../../encoding/batch-ids.js";
 import { type Clock, dateBy } from "../../nodes/clock.js";
 import { Bounded } from "../../support/bounded-map.js";
 import { checkFlag, checkReason } from "../../validation/requests.js";

@@ -9,7 +9,7 @@ import { asAyesError, isTransient, type Why } from "../../api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import { CANCELLED, unlessAborted } from "../../async/abort-signals.js";
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
-import { batchedWriteId, reservedId, transactionOf } from "../../encoding/ids.js";
+import { batchedWriteId, reservedId, transactionOf } from "../../encoding/batch-ids.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { checkTransaction } from "../../validation/transactions.js";
 import type { Engine } from "../engine.js";

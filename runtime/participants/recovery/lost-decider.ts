@@ -4,7 +4,7 @@ import { AyesError } from "../../api/errors.js";
 import type { Doubt, Doubts } from "../../api/in-doubt.js";
 import type { Log } from "../../api/log.js";
 import type { CustomParticipant, Ending, Judge, PreparedBranch } from "../../api/participants.js";
-import { transactionOf } from "../../encoding/ids.js";
+import { transactionOf } from "../../encoding/batch-ids.js";
 import { checkOrder } from "../../validation/heuristic-decisions.js";
 import { checkId } from "../../validation/transactions.js";
 import type { Member } from "../member.js";
