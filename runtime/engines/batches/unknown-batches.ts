@@ -1,7 +1,7 @@
 /**
  * Answers for a write whose batch has an unknown outcome. Its caller must not get the id of the batch: if the caller repeated its own
  * write under that id, `outcome` would tell the other callers that their writes have committed. So each write gets a separate id, which
- * consists of the id of the batch and a fingerprint of the write. Any process can resolve such an id.
+ * consists of the id of the batch and a fingerprint of the write. Any process can resolve such an id, and no other call may use it.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,23 +9,23 @@ import { asAyesError, isTransient, type Why } from "../../api/errors.js";
 import type { OutcomeAnswer, Result } from "../../api/operations.js";
 import { CANCELLED, unlessAborted } from "../../async/abort-signals.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
+import { batchedWriteId, reservedId, transactionOf } from "../../encoding/batch-ids.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
 import type { Engine } from "../engine.js";
-import { idReused, type Request, sqlRecord } from "../idempotency.js";
+import { type Request, sqlRecord } from "../idempotency.js";
 import { retryBackoffMs } from "../retries.js";
-
-const WRITE_ID = /^([0-9A-Z]{26})\.batch\.\d+$/;
 
 /** The reason of the batch may concern another write. */
 export const BATCH_ABORTED: Why = { code: "abandoned", detail: "the write was part of a batch that has aborted" };
 
 export function idInBatch(batch: string, write: Request): string {
-  return `${batch}.batch.${sqlRecord.encode(write)}`;
+  return batchedWriteId(batch, sqlRecord.encode(write));
 }
 
 /** The id of the batch, if this is the id of one of its writes. */
 export function batchOf(id: unknown): string | undefined {
-  return typeof id === "string" && id.length > 26 ? WRITE_ID.exec(id)?.[1] : undefined;
+  const txn = typeof id === "string" ? transactionOf(id) : undefined;
+  return txn === id ? undefined : txn;
 }
 
 export async function outcomeInBatch(engine: Engine, batch: string, txn: string): Promise<OutcomeAnswer> {
@@ -39,8 +39,7 @@ export async function outcomeInBatch(engine: Engine, batch: string, txn: string)
 /** Answers a write that is sent again under its id. It writes only after an abort, and only in an engine that lets an aborted id run again. */
 export async function repeatInBatch(engine: Engine, batch: string, write: CheckedTransaction): Promise<Result> {
   const { id: txn = "", signal } = write;
-  if (txn !== idInBatch(batch, write))
-    return { outcome: "aborted", txn, why: { ...idReused(txn).why, detail: "the id belongs to a different write" } };
+  if (txn !== idInBatch(batch, write)) throw reservedId(txn);
   const ended = await unlessAborted(signal, resolveBatch(engine, batch, write), () => CANCELLED);
   if (ended === "committed") return { outcome: ended, txn: batch };
   if (ended !== "aborted") return { outcome: "unknown", txn, why: ended };

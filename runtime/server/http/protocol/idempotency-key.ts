@@ -5,6 +5,7 @@ import { AyesError, asAyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import type { OutcomeAnswer, TransactOptions } from "../../../api/operations.js";
 import type { ReturningStore } from "../../../api/store.js";
+import { transactionOf } from "../../../encoding/batch-ids.js";
 import { sha256 } from "../../../encoding/file-contents.js";
 import { lacksOnlyCoordinator } from "../../../encoding/results.js";
 import type { HeaderKey } from "../../../engines/idempotency.js";
@@ -45,9 +46,10 @@ export function writesOf(
   ignoresChecks = false,
 ): RequestWrites {
   const key = options.id === undefined ? idempotencyKeyOf(request) : undefined;
-  const header = key && { ...key, ignoresChecks };
+  // Only its batch knows whether a write with the id of a batched write has committed.
+  const header = key && transactionOf(key.key) === key.key ? { ...key, ignoresChecks } : undefined;
   const writes = writesFrom(store, { sender: tokens.get(request.env.incoming) ?? "", header });
-  return { writes, options: header ? { ...options, id: header.key } : options, header };
+  return { writes, options: key ? { ...options, id: key.key } : options, header };
 }
 
 /** The outcome of a transaction id, or else of the request that has used it as an idempotency key. */
