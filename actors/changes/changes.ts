@@ -9,7 +9,7 @@
 import { RAISE } from "../reads/positions.js";
 import type { Millis, NodeId } from "../transaction.js";
 import { epochOfNewStorage } from "./new-epoch.js";
-import { endTransactionsOf } from "./outliving.js";
+import { endTransactionsOf, passOnOutcomes } from "./outliving.js";
 import { awaitVotes, inStandstill, requireAbsent, requireOthers } from "./standstill.js";
 import { type Keeper, type Layout, type Members, orderOf, type Procedure, Refusal, step } from "./steps.js";
 
@@ -74,6 +74,7 @@ export function* repair(node: NodeId, layout: Layout, compare: boolean, force = 
     }
     const undecided = layout.membership === "all" && (yield* endTransactionsOf(node, force));
     if (undecided) throw undecided;
+    if (layout.membership === "all") yield* passOnOutcomes(node, layout.replicas);
     // An in-sync replica that is down takes part in no transaction, and catches up before it votes.
     if (layout.membership === "all") yield* awaitVotes(node);
     const serving = yield* requireOthers(node, layout.replicas);

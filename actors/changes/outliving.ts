@@ -40,6 +40,24 @@ export function* endTransactionsOf(node: NodeId, force: boolean): Procedure<Refu
 }
 
 /**
+ * MEM12. Tells the replicas in doubt the outcomes of two-phase commits that the old storage has, as the node would have done (CT1).
+ * A coordinator that is not up may have lost its log, and then no other storage has these outcomes.
+ */
+export function* passOnOutcomes(node: NodeId, replicas: readonly NodeId[]): Procedure {
+  const others = (yield* step("standings")).filter((standing) => standing.node !== node);
+  if (others.every(({ state }) => state === "up")) return;
+  let old: Readable | undefined;
+  for (const { node: target, open } of others.filter((other) => replicas.includes(other.node))) {
+    for (const { txn, twoPhaseAttempt: attempt } of open) {
+      if (attempt === undefined) continue;
+      old ??= yield* step("readStorage", node);
+      const order = orderFor(node, old, { txn, attempt });
+      if (order?.kind === "decide") yield* step("obey", target, order);
+    }
+  }
+}
+
+/**
  * UP5. Lets the in-sync replicas resume without those whose storage is lost. Returns those replicas once another one serves, and
  * throws a refusal if only an operator can decide. It does nothing while a replica serves, or another one may come back.
  */
@@ -133,7 +151,8 @@ export function lacking(node: NodeId, reason: string): Refusal {
 export function openAt(inDoubt: readonly InDoubt[], evidence: readonly LogEvidence[]): Standing["open"] {
   return inDoubt.map(({ txn, waitingFor }, index) => {
     const { promise, operational } = evidence[index] ?? {};
-    return { txn, waitingFor, attempt: promise?.protocol === "3pc" && !operational ? promise.attempt : undefined };
+    const attempt = promise?.protocol === "3pc" && !operational ? promise.attempt : undefined;
+    return { txn, waitingFor, attempt, twoPhaseAttempt: promise?.protocol === "2pc" ? promise.attempt : undefined };
   });
 }
 

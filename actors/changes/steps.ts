@@ -45,7 +45,7 @@ export type Standing = {
   state: "up" | "lost" | "away";
   epoch: number | undefined;
   /** Its open transactions. Only a three-phase commit that the node has to recover (3PC10) has an `attempt`. */
-  open: { txn: TxnId; waitingFor: NodeId[]; attempt?: number | undefined }[];
+  open: { txn: TxnId; waitingFor: NodeId[]; attempt?: number | undefined; twoPhaseAttempt?: number | undefined }[];
   membership?: MembershipStatus | undefined;
 };
 

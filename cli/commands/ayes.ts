@@ -53,7 +53,8 @@ export function addAyes(program: Command): void {
 
 async function openAndPrompt(flags: AyesFlags, hasNamedFolder: boolean): Promise<number> {
   const { prompt, runScript } = await import("./prompt.js");
-  const isScript = !isInteractive() || flags.execute !== undefined || flags.file !== undefined;
+  const isBrief = flags.execute !== undefined || flags.file !== undefined;
+  const isScript = !isInteractive() || isBrief;
   const logger = await logTo(process.stderr, flags, "error");
   const notices = isScript || flags.logLevel !== undefined ? undefined : new ReplayNotices();
   const log: Log = (entry) => {
@@ -68,7 +69,9 @@ async function openAndPrompt(flags: AyesFlags, hasNamedFolder: boolean): Promise
       `nothing was run, because these statements would not go to the URL from ${url.place}. ${remedies}`,
     );
   }
-  const cluster = await open({ trace: true, ...flags, log }).catch((error) => refuseSecond(error, flags.data));
+  // The end of the statements would cancel a repair.
+  const options = { trace: true, ...(isBrief && { autoRepair: false }), ...flags, log };
+  const cluster = await open(options).catch((error) => refuseSecond(error, flags.data));
   const link = embedded(cluster);
   let served: { served: Serving; taken: boolean } | undefined;
   try {

@@ -133,7 +133,7 @@ async function openFolder(
   requireCluster(folder);
   // The folder does not record its server's retention, and the default could be shorter.
   const keepAll = { retain: Number.MAX_SAFE_INTEGER, retainChanges: Number.MAX_SAFE_INTEGER };
-  return open({ data: folder, register, registerCa, ...keepAll }).catch((error: unknown) => {
+  return open({ data: folder, register, registerCa, autoRepair: false, ...keepAll }).catch((error: unknown) => {
     if (!(error instanceof AyesError) || error.code !== "in-use") throw error;
     throw folderInUse(error, folder, call);
   });

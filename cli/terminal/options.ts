@@ -39,10 +39,14 @@ export function clusterOptions(command: Command): Command {
     .option("--retain-changes <n>", RETAIN_CHANGES, count)
     .option(
       "--watchdog-ms <ms>",
-      "restart a node that has not responded for this long, at least 2000 (default: never)",
-      count,
+      "restart a node that has not responded for this long, at least 2000, or 0 for never (default: 10000, or 0 with --chaos)",
+      none,
     )
-    .option("--auto-repair", "replace the damaged storage of a replica with a copy from the other replicas")
+    .option(
+      "--auto-repair",
+      "replace a replica's damaged storage with a copy from the other replicas (default, except with --execute or --file)",
+    )
+    .option("--no-auto-repair", "leave a replica with damaged storage down until you run `ayes repair`")
     .option("--chaos", CHAOS);
   return withRegister(sized);
 }

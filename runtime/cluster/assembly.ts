@@ -19,7 +19,7 @@ import { ROUTER } from "../nodes/node-spec.js";
 import { FaultInjector } from "../nodes/supervisor/fault-injector.js";
 import { StepControl } from "../nodes/supervisor/step-control.js";
 import { Supervisor } from "../nodes/supervisor/supervisor.js";
-import { Watchdog } from "../nodes/supervisor/watchdog.js";
+import { WATCHDOG_MS, Watchdog } from "../nodes/supervisor/watchdog.js";
 import { SocketTransport } from "../nodes/transport/socket.js";
 import { type Deliver, PortTransport } from "../nodes/transport/transport.js";
 import { StoreReports } from "../participants/recovery/reports.js";
@@ -62,6 +62,7 @@ import { type Runnable, Runner } from "./runner.js";
 import { withSalvageAdvice } from "./status/diagnosis.js";
 import { drain } from "./status/drain.js";
 import { Monitor } from "./status/monitor.js";
+import { isDispensable } from "./status/serving-replicas.js";
 import { statusOf } from "./status/status.js";
 import { Tasks } from "./tasks.js";
 import { headingOf } from "./tracing/recording-format.js";
@@ -152,7 +153,11 @@ export class Assembly {
     this.tracing = this.#tracerOf(parts);
     this.supervisor = this.#supervisorOf();
     const { supervisor } = this;
-    this.#watchdog = new Watchdog(supervisor, { isPaused: (host) => this.faults.isPaused(host), calls: this.router });
+    this.#watchdog = new Watchdog(supervisor, {
+      isPaused: (host) => this.faults.isPaused(host),
+      isDispensable: (node) => isDispensable(node, shape, supervisor),
+      calls: this.router,
+    });
     const [checkOpen, checkTried] = [() => whole.checkOpen(), () => whole.checkTried()];
     this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#examiners);
     this.faults = new FaultInjector(supervisor, shape, checkTried);
@@ -180,10 +185,13 @@ export class Assembly {
   }
 
   /** What the operator is told of, without the figures that take long to count. */
-  #look(): ReturnType<typeof statusOf> {
-    return statusOf(this.supervisor.children(), this.#parts.shape, (host) => this.faults.isPaused(host), {
+  async #look(): ReturnType<typeof statusOf> {
+    const status = await statusOf(this.supervisor.children(), this.#parts.shape, (host) => this.faults.isPaused(host), {
       isBrief: true,
     });
+    // A replica that catches up names no leader, so writes that go there would not find the leader by themselves.
+    this.router.coordinators.follow(status.leader);
+    return status;
   }
 
   #metricsOf(): Metrics {
@@ -377,7 +385,10 @@ export class Assembly {
   /** Finishes what the last run has left, and begins the background work. The nodes must be serving. */
   async resume(): Promise<void> {
     const { folder, shape, isRebuilt, options } = this.#parts;
-    if (options.watchdogMs !== undefined) this.#watchdog.begin(options.watchdogMs);
+    // With `chaos`, people freeze nodes on purpose.
+    const { watchdogMs = options.chaos ? 0 : WATCHDOG_MS } = options;
+    if (watchdogMs > 0) this.#watchdog.begin(watchdogMs);
+    if (shape.membership === "up-set") await this.#look();
     if (isRebuilt) await this.repairs.rebuild(shape.coordinators.join());
     // Keys that the last run has left promised would make the first transactions abort.
     await drain(this, RECOVERED_WITHIN_MS);

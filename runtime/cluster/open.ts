@@ -103,7 +103,8 @@ export function requireStartable(folder: string, shape: Shape, options: OpenOpti
 /** `ayes doctor` calls this too. It returns the place of the external decision log. */
 export function checkSettings(options: OpenOptions): RegisterPlace | undefined {
   checkDetour(options);
-  if (options.watchdogMs !== undefined) checkMs(options.watchdogMs, "watchdogMs", ANSWER_MS, 86_400_000);
+  if (options.watchdogMs !== undefined && options.watchdogMs !== 0)
+    checkMs(options.watchdogMs, "watchdogMs", ANSWER_MS, 86_400_000);
   if (options.participants) refuseAutoRepair(options);
   checkShapeOptions(options);
   return registerPlace(options);

@@ -30,7 +30,7 @@ async function measure(data: string, hosts: "threads" | "processes", finder: str
     if (event === "scrub-finding" || event === "node-damaged") at.found ??= performance.now();
     at.started ||= event === "auto-repair-started";
   };
-  const cluster = await open({ data, hosts, autoRepair: true, log, aborts: "return" });
+  const cluster = await open({ data, hosts, log, aborts: "return" });
   const clients = Array.from({ length: CLIENTS }, async (_, client) => {
     while (at.committed === undefined) {
       const { outcome } = await cluster.put(`load-${client}`, 1);

@@ -68,12 +68,12 @@ export type OpenOptions = {
   registerCa?: string | undefined;
   /**
    * Ends and restarts a thread or process that has not responded for this many milliseconds: 2,000 to 86,400,000. A node that
-   * computes or waits for its disk gets more time. Default: none, so a node that hangs stays until `restart()`.
+   * computes or waits for its disk gets more time. 0 turns the watchdog off. Default: 10,000, or 0 with `chaos`.
    */
   watchdogMs?: Millis | undefined;
   /**
    * Runs `repair()` for a replica with damaged storage, if all other replicas are up and agree. A replica is repaired at most once a
-   * day, and its damaged folder is kept. It cannot be combined with `participants`. Default: false.
+   * day, and its damaged folder is kept. It does not work with `participants`. Default: true without `participants`.
    */
   autoRepair?: boolean | undefined;
   /** Allows fault injection: `crash()`, `pause()`, `cut()`, `delay()` and `step()`. Default: false. */

@@ -7,8 +7,11 @@ import type { Exchange } from "../routing/exchanges.js";
 import { SWEEP_MS } from "../routing/router.js";
 import { type Client, resultFor, type Write } from "./write.js";
 
-/** `ask-again`: the node has crashed or restarted, or has not decided yet. `not-leader`: the node has named another leader. */
-export type Progress = Result | "ask-again" | "not-leader";
+/**
+ * `ask-again`: the node has crashed or restarted, or has not decided yet. `not-leader`: the node has named another leader.
+ * `no-leader`: it has named a leader that is down.
+ */
+export type Progress = Result | "ask-again" | "not-leader" | "no-leader";
 
 export class LedCommit {
   readonly exchange: Exchange;
@@ -42,10 +45,8 @@ export class LedCommit {
 
   #read(report: OutcomeReport, source: NodeId): Progress | undefined {
     const { standing, refused } = report;
-    if (refused?.code === "not-leader") {
-      this.#client.router.coordinators.leader = refused.node ?? "";
-      return "not-leader";
-    }
+    if (refused?.code === "not-leader")
+      return this.#client.router.coordinators.follow(refused.node) ? "not-leader" : "no-leader";
     if (standing.state === "committed" || standing.state === "aborted") return this.#end(report);
     // Another node's ignorance says nothing about the transaction.
     if (source !== this.exchange.node) return undefined;

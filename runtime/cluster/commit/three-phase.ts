@@ -21,14 +21,15 @@ export async function commitInThreePhases(client: Client, write: Write): Promise
     const progress = await commit.next();
     if (typeof progress === "object") return progress;
 
-    if (progress === "not-leader") await sendToLeader(router, commit.exchange, write);
-    else askReplica(router, commit.exchange, write);
+    // The other replicas need a moment to notice that their leader is down.
+    if (progress === "no-leader") await sleep(SWEEP_MS);
+    if (progress === "ask-again") askReplica(router, commit.exchange, write);
+    else sendToLeader(router, commit.exchange, write);
   }
 }
 
-/** Among in-sync replicas only one leads. If the named leader is down too, the others need a moment to notice that. */
-async function sendToLeader(router: Router, exchange: Exchange, write: Write): Promise<void> {
-  if (!router.isUp(router.coordinators.leader)) await sleep(SWEEP_MS);
+/** Among in-sync replicas only one leads. */
+function sendToLeader(router: Router, exchange: Exchange, write: Write): void {
   const leader = router.coordinators.of(write.txn, "3pc");
   if (leader !== undefined) exchange.send(leader, beginOf(write));
 }

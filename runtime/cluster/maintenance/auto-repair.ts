@@ -1,6 +1,6 @@
 /**
  * Runs `repair` for a replica that the supervisor has given up for damaged storage, unless the case needs an operator.
- * Without the option, it only lets in-sync replicas go on without that replica (UP5).
+ * While it is turned off, it only lets in-sync replicas go on without that replica (UP5).
  */
 
 import type { NodeId } from "../../../actors/transaction.js";
@@ -23,12 +23,14 @@ const OBSTACLES = {
   "not-damaged": "only damaged storage is replaced, not a folder that is missing, foreign, outdated or unusable",
   repeated: "it was already repaired within the last day, so its disk may be failing",
   "replica-down": "another replica is not up",
+  "coordinator-down": "the coordinator was given up, and this replica's log may have outcomes that its repair needs",
   "no-source": "no other replica has undamaged storage",
   disagreement: "the other replicas disagree, as `ayes verify` shows",
   "outdated-source": "the other replicas lack some of its commits",
   failed: "the repair has failed, and will be retried",
 } as const;
-type Obstacle = { reason: keyof typeof OBSTACLES; detail?: string };
+/** An obstacle that `isPassing` ends without an operator, so writes keep waiting for the repair. */
+type Obstacle = { reason: keyof typeof OBSTACLES; detail?: string; isPassing?: boolean };
 
 const DAY_MS = 86_400_000;
 /** An attempt may read all replicas. */
@@ -77,10 +79,11 @@ export class AutoRepair {
   }
 
   get #isOn(): boolean {
-    return this.#isOpen && this.#parts.options.autoRepair === true;
+    const { options, shape } = this.#parts;
+    return this.#isOpen && (options.autoRepair ?? shape.machines === undefined);
   }
 
-  /** Writes wait from the moment at which a replica is given up, until an obstacle to its repair is known. */
+  /** Writes wait from the moment at which a replica is given up, until its repair meets a lasting obstacle. */
   #plan(): void {
     this.#repairs.planned.clear();
     for (const { spec, state, code = "unavailable" } of this.#isOn ? this.#supervisor.children() : [])
@@ -98,15 +101,24 @@ export class AutoRepair {
     const hasLost =
       this.#parts.shape.membership === "up-set" && this.#supervisor.children().some(({ state }) => state === "gave-up");
     // The status has the advice if that is refused.
-    if (hasLost) await this.#repairs.outlive().catch(() => undefined);
+    const isStuck = hasLost && !(await this.#repairs.outlive().catch(() => undefined));
+    let isWaiting = false;
     for (const child of this.#supervisor.children()) {
-      const obstacle =
-        this.#isOn && child.state === "gave-up" ? await this.#attempt(child).catch(obstacleIn) : undefined;
-      const mayPass = obstacle?.reason === "replica-down" && this.#supervisor.children().some(isRestarting);
-      if (!mayPass) this.#repairs.planned.delete(child.spec.self);
-      if (obstacle) this.#report(child, obstacle);
+      if (this.#isOn && child.state === "gave-up" && (await this.#tend(child, isStuck))) isWaiting = true;
     }
-    if (this.blocked.size > 0 || hasLost) this.#schedule(backoffMs(BACKOFF, ++this.#attempts));
+    // Asking the other nodes again is cheap, so it needs no backoff.
+    if (isWaiting) this.#schedule(BACKOFF.firstMs);
+    else if (this.blocked.size > 0 || hasLost) this.#schedule(backoffMs(BACKOFF, ++this.#attempts));
+  }
+
+  /** Repairs a node or reports the obstacle. Returns true if the repair only waits for a node that is slow or restarting. */
+  async #tend(child: Child, isStuck: boolean): Promise<boolean> {
+    const obstacle = await this.#attempt(child).catch(obstacleIn);
+    const isPassing = obstacle?.isPassing === true && !isStuck;
+    if (!isPassing) this.#repairs.planned.delete(child.spec.self);
+    if (isPassing && obstacle.reason !== "failed") return true;
+    if (obstacle) this.#report(child, obstacle);
+    return false;
   }
 
   /** Logs each failure, also after the new storage has started. Any other obstacle is logged once. */
@@ -142,13 +154,27 @@ export class AutoRepair {
     const known = this.blocked.get(node);
     if (known === "repeated" || known === "disagreement" || known === "outdated-source") return { reason: known };
     if (wasRepairedSince(folder, Date.now() - DAY_MS)) return { reason: "repeated" };
-    const others = shape.replicas.filter((other) => other !== node);
-    const lack = (await Promise.all(others.map((other) => lackOf(other, this.#supervisor)))).find(Boolean);
-    if (lack) return { reason: "replica-down", detail: lack };
+    const absence = await this.#absenceOfOthers(node);
+    if (absence) return absence;
     if (isDisputed(this.#parts.folder)) return { reason: "disagreement" };
-    const { nodes, differences } = await this.#repairs.compareSources(others);
+    const { nodes, differences } = await this.#repairs.compareSources(shape.replicas.filter((one) => one !== node));
     if (differences.length > 0) return { reason: "disagreement" };
     return nodes.some(({ whole }) => whole) ? undefined : { reason: "no-source" };
+  }
+
+  /** A coordinator that is starting may be given up in a moment, so the repair waits for it too. */
+  async #absenceOfOthers(node: NodeId): Promise<Obstacle | undefined> {
+    const { shape } = this.#parts;
+    const others = this.#supervisor.children().filter(({ spec }) => spec.self !== node);
+    const replicas = others.filter(({ spec }) => shape.replicas.includes(spec.self));
+    const lack = (await Promise.all(replicas.map(({ spec }) => lackOf(spec.self, this.#supervisor)))).find(Boolean);
+    const states = others.filter((other) => !replicas.includes(other)).map(({ state }) => state);
+    if (states.includes("gave-up")) return { reason: "coordinator-down" };
+    const isPassing = !replicas.some(({ state }) => state === "held" || state === "gave-up");
+    if (lack) return { reason: "replica-down", detail: lack, isPassing };
+    return states.includes("down") || states.includes("starting")
+      ? { reason: "coordinator-down", isPassing }
+      : undefined;
   }
 
   #log(level: LogLevel, event: string, node: NodeId, says: string, fields: object = {}): void {
@@ -156,11 +182,9 @@ export class AutoRepair {
   }
 }
 
+/** A node that stalls or crashes during the repair makes it fail with `unavailable` or `timeout`. */
 function obstacleIn(error: unknown): Obstacle {
-  const { code, message } = asAyesError(error);
-  return { reason: code === "stale-store" ? "outdated-source" : "failed", detail: message };
-}
-
-function isRestarting({ state }: Child): boolean {
-  return state === "down" || state === "starting";
+  const { code, message: detail } = asAyesError(error);
+  if (code === "stale-store") return { reason: "outdated-source", detail };
+  return { reason: "failed", detail, isPassing: code === "unavailable" || code === "timeout" };
 }

@@ -73,7 +73,7 @@ export class Router {
     this.members = options.members;
     this.clock = options.clock;
     this.expiryClock = options.expiryClock;
-    this.coordinators = new Coordinators(options.members, (node) => this.#up.has(node));
+    this.coordinators = new Coordinators(options.members, this.#up);
     this.#outbox = new Outbox({
       ...options,
       reached: (leader) => [leader, ...this.members.replicas.filter((node) => node !== leader && this.#up.has(node))],
@@ -179,6 +179,7 @@ export class Router {
       this.#epochs.set(node, epoch);
     } else {
       this.#up.delete(node);
+      this.coordinators.onDown(node);
       this.diskLag.forget(node);
       for (const listener of this.#listeners) listener.onPeerDown?.(node);
     }

@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MembershipStatus } from "../../../actors/membership/view.js";
 import type { NodeId } from "../../../actors/transaction.js";
+import type { Shape } from "../../api/cluster/shape.js";
 import { AyesError } from "../../api/errors.js";
 import { ANSWER_MS, type NodeReport } from "../../nodes/control.js";
 import { targetOf } from "../../nodes/node-spec.js";
@@ -16,6 +17,13 @@ import type { Examiner } from "../examiner/examiner.js";
 /** Finds the `nodes` that have all data, in their order. */
 export async function servingOf(nodes: readonly NodeId[], supervisor: Supervisor): Promise<NodeId[]> {
   return (await survey(nodes, supervisor)).serving;
+}
+
+/** Whether writes would continue if this node were down. */
+export async function isDispensable(node: NodeId, shape: Shape, supervisor: Supervisor): Promise<boolean> {
+  if (shape.membership === "all") return shape.protocol === "3pc" && !shape.replicas.includes(node);
+  const others = shape.replicas.filter((other) => other !== node);
+  return (await servingOf(others, supervisor)).length > 0;
 }
 
 /** Finds the `replicas` that have all data. Rejects with `unavailable`, and what each lacks, when there is none. */

@@ -22,7 +22,7 @@ function log({ event }: LogEntry): void {
   process.kill(process.pid, "SIGKILL");
 }
 
-const cluster = await open({ data, hosts: hosts as "threads" | "processes", autoRepair: true, log });
+const cluster = await open({ data, hosts: hosts as "threads" | "processes", log });
 const ledger = new Ledger(cluster, report);
 await until("the clients write", () => ledger.committed >= 10);
 await cluster.get("key-77", { replica: "n2" }).catch(() => undefined);

@@ -60,7 +60,7 @@ async function adviceAt({ server, cluster, ayes }: Awaited<ReturnType<typeof dep
 t.jobs = 3;
 
 t.test("the advised command restarts a frozen process, and spares a node that responds", async (t) => {
-  const site = await deploy(t, temporaryFolder(t), ["up", "--hosts", "processes", "--replicas", "2"]);
+  const site = await deploy(t, temporaryFolder(t), ["up", "--hosts=processes", "--replicas=2", "--watchdog-ms=0"]);
   const { cluster, ayes, url, token } = site;
   for (const node of ["n2", "c1"]) {
     process.kill(Number(nodeOf(await cluster.status(), node).pid), "SIGSTOP");
@@ -117,10 +117,10 @@ t.test("for a node on another machine, the reply says what to do there", async (
 });
 
 t.test("a frozen thread is ended by `restart`, or by the watchdog", async (t) => {
-  for (const watchdogMs of [undefined, 3000]) {
+  for (const watchdogMs of [0, 3000]) {
     await using cluster = await open({ temporary: true, replicas: 1, watchdogMs });
     await runInThread("n1", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);");
-    if (watchdogMs === undefined) await becomes(cluster, "n1", "silent").then(() => cluster.restart("n1"));
+    if (watchdogMs === 0) await becomes(cluster, "n1", "silent").then(() => cluster.restart("n1"));
     await until("n1 has restarted", async () => nodeOf(await cluster.status(), "n1").restarts > 0);
     t.match(await cluster.put("a", 1), COMMITTED);
   }

@@ -42,7 +42,7 @@ for (const { hosts, hasOwnDisk, step, steps } of gateSample(sample(CASES, { stri
     t.equal(signal, "SIGKILL", stderr);
     const ends = lines.filter(([, outcome]) => outcome === "done").map(([end]) => end);
     t.same(ends, step === steps ? [`step ${steps}`] : [], "the cases reach every step");
-    const cluster = await open({ data, autoRepair: true });
+    const cluster = await open({ data });
     t.teardown(() => cluster.close());
     const isWhole = () => cluster.get("key-77", { replica: "n2" }).then(Boolean, () => false);
     await until("n2 is whole", isWhole);

@@ -1,4 +1,4 @@
-/** With `autoRepair`, a damaged replica is repaired however its damage was found. Each other case is left alone, with a reason. */
+/** A damaged replica is repaired however its damage was found. Each other case is left alone, with a reason. */
 
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -32,7 +32,7 @@ const folderOf = (data: string, node: string): string => join(data, "nodes", nod
 
 async function opened(t: Test, data: string, options: OpenOptions = {}): Promise<Watched> {
   const log: LogEntry[] = [];
-  const cluster = await open({ data, autoRepair: true, log: (entry) => log.push(entry), ...options });
+  const cluster = await open({ data, log: (entry) => log.push(entry), ...options });
   t.teardown(() => cluster.close());
   return { cluster, log, data };
 }
@@ -162,10 +162,10 @@ t.test("a repair that fails is retried", async (t) => {
   await isRepaired(t, watched);
 });
 
-t.test("without the option nothing is repaired", async (t) => {
+t.test("with `autoRepair: false` nothing is repaired", async (t) => {
   const data = copyOf(t, two);
   harm(folderOf(data, "n2"));
-  const { cluster, log } = await opened(t, data, { autoRepair: undefined });
+  const { cluster, log } = await opened(t, data, { autoRepair: false });
   t.equal((await cluster.verify()).whole, false);
   t.equal(nodeOf(await cluster.status(), "n2").state, "gave-up");
   t.same(

@@ -69,7 +69,7 @@ export async function opened(
   hosts: "threads" | "processes" = "threads",
 ): Promise<{ data: string; cluster: ReturningCluster }> {
   const data = copyOf(t, template);
-  const cluster = await defaultDeadlines.open({ data, hosts, chaos: true, settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data, hosts, chaos: true, autoRepair: false, settings: QUICK });
   t.teardown(() => cluster.close());
   return { data, cluster };
 }
@@ -201,7 +201,7 @@ async function heals(t: Test, data: string, hosts: "threads" | "processes", dama
     t.match(damages, startsWith([{ message: /./ }]), damages[0]?.message ?? "");
     t.match(next, new RegExp(`ayes repair ${node}`));
   }
-  const cluster = await defaultDeadlines.open({ data, hosts, settings: QUICK });
+  const cluster = await defaultDeadlines.open({ data, hosts, autoRepair: false, settings: QUICK });
   t.teardown(() => cluster.close());
   t.same(await wrongAt(cluster, "n1"), [], "the healthy one serves");
   t.match(await cluster.put("a", 1), { outcome: "aborted", why: { code: "unavailable" } });

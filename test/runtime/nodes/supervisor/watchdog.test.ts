@@ -25,6 +25,7 @@ class Scene {
   /** How long the node takes to respond, to replay its log, and to end after a kill. */
   takesMs = { response: 0, replay: 0, end: 0 };
   isPaused = false;
+  isDispensable = true;
   activity = (): Activity => ({ state: "asleep", processorMs: 0 });
   patienceMs = 0;
   /** Until then, a write to the disk of the second replica blocks. */
@@ -50,6 +51,7 @@ class Scene {
     this.watchdog = new Watchdog(this.supervisor, {
       clock,
       isPaused: () => this.isPaused,
+      isDispensable: async () => this.isDispensable,
       calls: this,
       probeDisk: () =>
         new Promise<void>((resolve) => after(Math.max(0, this.otherDiskPausedUntil - agenda.now), resolve)),
@@ -232,6 +234,29 @@ t.test("a node that waits for its disk is ended only when the disk of another re
   t.equal(scene.kills, 0, "it has time to finish after the pause");
   await scene.pass(LIMIT_MS);
   t.equal(scene.kills, 1);
+});
+
+t.test("a node that writes need is never ended for its disk, and has time to respond afterwards", async (t) => {
+  const scene = await Scene.begin();
+  Object.assign(scene, { isDispensable: false, activity: () => ({ state: "disk", processorMs: 0 }) }).freeze();
+  await scene.pass(LONG_MS);
+  scene.activity = () => ({ state: "asleep", processorMs: 0 });
+  await scene.pass(LIMIT_MS - 400);
+  t.equal(scene.kills, 0);
+  await scene.pass(800);
+  t.equal(scene.kills, 1);
+});
+
+t.test("each restart for a slow disk doubles the time that the next flush gets", async (t) => {
+  const scene = await Scene.begin();
+  for (const [kills, allowedMs] of [5000, 10_000, 20_000].entries()) {
+    scene.freeze();
+    scene.flush = { beganAt: scene.agenda.now, endedAt: 0 };
+    await scene.pass(allowedMs - 200);
+    t.equal(scene.kills, kills);
+    await scene.pass(2000);
+    t.equal(scene.kills, kills + 1);
+  }
 });
 
 t.test("no node is ended while all replicas are flushing", async (t) => {
