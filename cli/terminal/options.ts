@@ -13,6 +13,10 @@ export const MEMBERSHIP =
 /** The help of `--chaos`. */
 export const CHAOS = "allow fault injection (crash, pause, cut and similar commands)";
 
+/** The help of `--watchdog-ms`. */
+export const WATCHDOG =
+  "restart a node that has not responded for this long, at least 2000, or 0 for never (default: 10000, or 0 with --chaos)";
+
 /** The help of `--retain`. */
 export const RETAIN = "number of transaction outcomes that each node retains (default: 50000)";
 /** The help of `--retain-changes`. */
@@ -37,11 +41,7 @@ export function clusterOptions(command: Command): Command {
     .choice("--membership <who>", `${MEMBERSHIP} (default: all)`, ["all", "up-set"])
     .option("--retain <n>", RETAIN, count)
     .option("--retain-changes <n>", RETAIN_CHANGES, count)
-    .option(
-      "--watchdog-ms <ms>",
-      "restart a node that has not responded for this long, at least 2000, or 0 for never (default: 10000, or 0 with --chaos)",
-      none,
-    )
+    .option("--watchdog-ms <ms>", WATCHDOG, none)
     .option(
       "--auto-repair",
       "replace a replica's damaged storage with a copy from the other replicas (default, except with --execute or --file)",

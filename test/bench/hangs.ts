@@ -9,12 +9,12 @@ import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import { open } from "../../runtime/client.js";
+import { WATCHDOG_MS } from "../../runtime/nodes/supervisor/watchdog.js";
 import { Ledger, violationsOf } from "../crash/replicas/ledger.js";
 import { outages } from "./long-outages.js";
 
-const WATCHDOG_MS = 3000;
 /** Writes count as stopped if none commits for this long. */
-const STOPPED_MS = 10_000;
+const STOPPED_MS = 20_000;
 /** With `isKeyed`, the timed write has an idempotency key, so it needs its coordinator. */
 type Setup = OpenOptions & { isKeyed?: boolean };
 const SETUPS: [name: string, setup: Setup, coordinator: string][] = [
@@ -31,7 +31,7 @@ async function outageMs(
   victim: string,
   fault: (typeof FAULTS)[number],
 ): Promise<number> {
-  const watchdogMs = fault === "freezes, with the watchdog" ? WATCHDOG_MS : undefined;
+  const watchdogMs = fault === "freezes, with the watchdog" ? WATCHDOG_MS : 0;
   await using cluster = await open({
     ...options,
     temporary: true,
@@ -85,7 +85,7 @@ async function table(runs = 5): Promise<void> {
 async function overload(minutes = 10): Promise<void> {
   const value = "x".repeat(20_000);
   for (const hosts of ["threads", "processes"] as const) {
-    await using cluster = await open({ temporary: true, hosts, watchdogMs: WATCHDOG_MS, aborts: "return" });
+    await using cluster = await open({ temporary: true, hosts, aborts: "return" });
     const end = performance.now() + minutes * 30_000;
     const outcomes: Record<string, number> = {};
     const client = async (_: unknown, index: number): Promise<void> => {

@@ -3,7 +3,17 @@
 import { resolve } from "node:path";
 import { Option } from "commander";
 import type { Command } from "../../terminal/command.js";
-import { CHAOS, count, none, port, protocol, RETAIN, RETAIN_CHANGES, withRegister } from "../../terminal/options.js";
+import {
+  CHAOS,
+  count,
+  none,
+  port,
+  protocol,
+  RETAIN,
+  RETAIN_CHANGES,
+  WATCHDOG,
+  withRegister,
+} from "../../terminal/options.js";
 import { Problem } from "../../terminal/problem.js";
 import { withLog } from "./log.js";
 import {
@@ -53,6 +63,7 @@ export function addCoordinator(program: Command): void {
     .addOption(protocol("commit protocol for transactions that do not specify one (default: 2pc)"))
     .option("--retain <n>", RETAIN, count)
     .option("--retain-changes <n>", RETAIN_CHANGES, count)
+    .option("--watchdog-ms <ms>", WATCHDOG, none)
     .option("--chaos", CHAOS)
     .option("--json", "print the ready line as JSON")
     .option("-q, --quiet", "print only the ready line")

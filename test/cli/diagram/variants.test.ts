@@ -91,7 +91,7 @@ t.test("a client that only asks for the outcome has not given up", async (t) => 
 });
 
 t.test("after a timeout, the abort is on its way to a stalled replica before that replica votes", async (t) => {
-  await using stalling = await open({ temporary: true, trace: true, replicas: 2, hosts: "processes" });
+  await using stalling = await open({ temporary: true, trace: true, replicas: 2, hosts: "processes", watchdogMs: 0 });
   const pid = (await stalling.status()).nodes.find(({ id }) => id === "n2")?.pid as number;
   // If the coordinator is too slow, the outcome is unknown and the client sends no abort.
   const { txn, outcome } = await withGrowingDeadline(1000, async (deadlineMs) => {

@@ -47,7 +47,7 @@ export async function oneServer(folder: string, flags: string[], hosts: Hosts = 
   return {
     url: `http://127.0.0.1:${port}`,
     async start() {
-      const words = ["up", "--data", "data", "--port", `${port}`, "--hosts", hosts, ...flags];
+      const words = ["up", "--data", "data", "--port", `${port}`, "--hosts", hosts, "--watchdog-ms", "0", ...flags];
       server = await startAyes(folder, words, hosts === "threads" ? WITH_HANGS : {});
     },
     async kill() {
@@ -76,7 +76,7 @@ export async function machines(folder: string, flags: string[], hosts: Hosts = "
     url: processes.url,
     async start() {
       await Promise.all(processes.members.map((node) => processes.start(node)));
-      await processes.start("A", ...flags);
+      await processes.start("A", "--watchdog-ms", "0", ...flags);
     },
     kill: () => processes.close(),
     survey: async () => undefined,

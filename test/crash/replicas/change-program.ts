@@ -11,7 +11,7 @@ const [data = "", change = "", last = "", list = "{}"] = process.argv.slice(2);
 const { n2, ...others } = JSON.parse(list);
 const steps = new DiskSteps(data);
 const participants = change === "add" ? others : { n2, ...others };
-const cluster = await open({ data, ...(n2 ? { participants } : { hosts: "processes", replicas: 2 }) });
+const cluster = await open({ data, ...(n2 ? { participants } : { hosts: "processes", replicas: 2, watchdogMs: 0 }) });
 const ledger = new Ledger(cluster, report);
 await until("the clients write", () => ledger.committed >= 10);
 if (!n2) process.kill(Number(nodeOf(await cluster.status(), "n2").pid), "SIGSTOP");

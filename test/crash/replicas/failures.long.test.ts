@@ -58,7 +58,13 @@ async function deploy(t: Test, host: Host, needsDisk: boolean) {
     execFileSync("mount", ["--bind", join(disk, "n2"), own]);
     t.teardown(() => spawnSync("umount", ["-l", own]));
   }
-  const server = await start("up", "--hosts", host === "process" ? "processes" : "threads", ...common);
+  const server = await start(
+    "up",
+    "--hosts",
+    host === "process" ? "processes" : "threads",
+    "--watchdog-ms=0",
+    ...common,
+  );
   return { ...site, machine: undefined, server };
 }
 

@@ -8,6 +8,7 @@ import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
+import { WATCHDOG_MS } from "../../../runtime/nodes/supervisor/watchdog.js";
 import { runAyes, startAyes } from "../../cli/ayes.js";
 import { pageAfter } from "../../cli/diagram/first-page.js";
 import { silentUrl } from "../../contract/ports.js";
@@ -153,6 +154,15 @@ for (const [setup, nodes] of gateSample(
     t.same([...ledger.staleReads, ...(await violationsOf(cluster, ledger.told))], []);
   });
 }
+
+t.test("with `chaos`, a frozen node stays frozen", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1, hosts: "processes", chaos: true });
+  const pid = Number(nodeOf(await cluster.status(), "n1").pid);
+  process.kill(pid, "SIGSTOP");
+  await sleep(WATCHDOG_MS + 2000);
+  t.match(nodeOf(await cluster.status(), "n1"), { state: "silent", restarts: 0 });
+  process.kill(pid, "SIGCONT");
+});
 
 t.test("the watchdog spares a paused node, but `restart` ends it", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1, hosts: "processes", chaos: true, watchdogMs: 2000 });

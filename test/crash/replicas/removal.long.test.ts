@@ -22,7 +22,7 @@ async function machine(t: Test, id: string, data = temporaryFolder(t)): Promise<
 
 for (const shape of sample([{}, { protocol: "3pc" }, { membership: "up-set" }] as const, { stride: 3 })) {
   t.test(`two replicas hang, with ${JSON.stringify(shape)}`, async (t) => {
-    const cluster = await open({ temporary: true, hosts: "processes", ...shape });
+    const cluster = await open({ temporary: true, hosts: "processes", watchdogMs: 0, ...shape });
     t.teardown(() => cluster.close());
     await cluster.put("listed", 1);
     const ledger = new Ledger(cluster);

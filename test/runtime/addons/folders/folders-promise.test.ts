@@ -83,7 +83,7 @@ t.test("a promise that cannot be kept yet is kept later", async (t) => {
 const LONG_MS = 2500;
 
 t.test("a transaction that has not even begun yet when the folder asks for it", async (t) => {
-  const { cluster, dir } = await siteIn(t, { hosts: "processes", replicas: 2 });
+  const { cluster, dir } = await siteIn(t, { hosts: "processes", replicas: 2, watchdogMs: 0 });
   const { nodes } = await cluster.status();
   const coordinator = nodes.find(({ role }) => role === "coordinator")?.pid as number;
   let txn = "";

@@ -5,7 +5,7 @@ import { open, settled } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 t.test("a write aborts while a replica is frozen, also after an earlier restart of the coordinator", async (t) => {
-  const cluster = await open({ temporary: true, replicas: 2, hosts: "processes" });
+  const cluster = await open({ temporary: true, replicas: 2, hosts: "processes", watchdogMs: 0 });
   t.teardown(() => cluster.close());
   const nodeOf = async (name: string) => (await cluster.status()).nodes.find(({ id }) => id === name);
   process.kill(Number((await nodeOf("c1"))?.pid), "SIGKILL");

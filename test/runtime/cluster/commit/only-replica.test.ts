@@ -6,7 +6,7 @@ import { t } from "../../../tap.js";
 import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 
 t.test("a coordinator that hangs holds up nothing", async (t) => {
-  const cluster = await opened(t, { temporary: true, replicas: 1, hosts: "processes" });
+  const cluster = await opened(t, { temporary: true, replicas: 1, hosts: "processes", watchdogMs: 0 });
   const { nodes } = await cluster.status();
   const coordinator = nodes.find(({ role }) => role === "coordinator")?.pid as number;
   process.kill(coordinator, "SIGSTOP");

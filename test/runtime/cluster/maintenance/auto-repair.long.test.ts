@@ -8,8 +8,8 @@ import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.j
 import type { OpenOptions } from "../../../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { readShape } from "../../../../runtime/cluster/data-folder/cluster-file.js";
-import { runAyes } from "../../../cli/ayes.js";
-import { open } from "../../../fixture.js";
+import { runAyes, startAyes } from "../../../cli/ayes.js";
+import { connect, open } from "../../../fixture.js";
 import { gateSample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { harm, harmSilently } from "../../../storage/harm.js";
@@ -173,6 +173,28 @@ t.test("with `autoRepair: false` nothing is repaired", async (t) => {
     [],
   );
 });
+
+t.test(
+  "`ayes up` repairs, but not with --no-auto-repair, and no command that opens the folder for a moment",
+  async (t) => {
+    const data = copyOf(t, two);
+    harm(folderOf(data, "n2"));
+    const ayes = (...words: string[]) => runAyes(data, words, { AYES_URL: "" });
+    t.match(await ayes("--data", data, "--execute", "put a 1"), { err: /ayes repair n2/ });
+    t.match(await ayes("backup", data, join(temporaryFolder(t), "backup.ayes")), { code: 0 });
+    for (const [flags, outcome] of [
+      [["--no-auto-repair"], "aborted"],
+      [[], "committed"],
+    ] as const) {
+      t.same(readdirSync(join(data, "nodes")).sort(), ["c1", "n1", "n2"]);
+      const server = await startAyes(data, ["up", "--data", data, "--port", "0", ...flags]);
+      t.teardown(server.kill);
+      await using client = await connect(server.ready.trim().replace("ready ", ""));
+      t.match(await client.put("a", 1), { outcome });
+      await server.kill();
+    }
+  },
+);
 
 t.test("the option is refused for replicas on other machines", async (t) => {
   const data = join(temporaryFolder(t), "data");

@@ -50,7 +50,7 @@ const VOTES = {
 };
 for (const [name, write] of gateSample(Object.entries(VOTES))) {
   t.test(`the replica does not vote on ${name} of a key that it has lost`, async (t) => {
-    await using app = await open({ data: await damaged(t, IN_KEY) });
+    await using app = await open({ data: await damaged(t, IN_KEY), autoRepair: false });
     t.not((await write(app)).outcome, "committed");
     await isIn(app, "gave-up");
     t.match(await app.get(KEY), { value: 10 });
@@ -78,11 +78,11 @@ const USES = {
 for (const [name, use] of gateSample(Object.entries(USES))) {
   t.test(`the application survives ${name} after a clean close`, async (t) => {
     const data = await damaged(t, IN_LENGTH);
-    const program = `const app = await (await import(${JSON.stringify(LIBRARY)})).open({ data: ${JSON.stringify(data)} });
+    const program = `const app = await (await import(${JSON.stringify(LIBRARY)})).open({ data: ${JSON.stringify(data)}, autoRepair: false });
       ${use} await app.status(); await app.close();`;
     const ended = spawnSync(process.execPath, ["--input-type=module", "-e", program], { cwd: data });
     t.match(ended, { signal: null, status: 0 });
-    await using app = await open({ data });
+    await using app = await open({ data, autoRepair: false });
     await app.get(KEY, { replica: "n1", deadlineMs: 2000 }).catch(() => undefined);
     await isIn(app, "gave-up");
     t.match(await n1(app), { reason: /damaged/ });
@@ -91,7 +91,7 @@ for (const [name, use] of gateSample(Object.entries(USES))) {
 }
 
 t.test("a node in a process gives up for the same reason", async (t) => {
-  await using app = await open({ data: await damaged(t, IN_LENGTH), hosts: "processes" });
+  await using app = await open({ data: await damaged(t, IN_LENGTH), hosts: "processes", autoRepair: false });
   await t.rejects(app.get(KEY, { replica: "n1", deadlineMs: 2000 }), { message: /n1/ });
   await isIn(app, "gave-up");
   t.match(await n1(app), { reason: /is damaged/ });

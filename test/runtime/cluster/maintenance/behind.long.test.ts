@@ -8,7 +8,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../cli/terminal/values.js";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import { verifyFolder } from "../../../../runtime/cluster/maintenance/verify.js";
-import { defaultDeadlines } from "../../../fixture.js";
+import { defaultDeadlines, GENEROUS, settled } from "../../../fixture.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { contains, type Test, t } from "../../../tap.js";
 import { flip, journalOf, QUICK, task } from "./damaged-cluster.js";
@@ -22,6 +22,7 @@ async function onlyOneComplete(t: Test): Promise<{ data: string; cluster: Return
   const cluster = await defaultDeadlines.open({
     data,
     chaos: true,
+    autoRepair: false,
     membership: "up-set",
     replicas: 2,
     settings: QUICK,
@@ -103,6 +104,23 @@ t.test("the same when the journal of the only complete replica is damaged", asyn
   await cluster.close();
   t.match((await verifyFolder(data, task())).nodes, [{ behind: "it is waiting for n2" }, { next: advice }]);
 });
+
+for (const isWritten of [true, false]) {
+  t.test(
+    `writes continue while the former leader catches up, ${isWritten ? "with" : "without"} a write before`,
+    async (t) => {
+      await using cluster = await defaultDeadlines.open({ temporary: true, chaos: true, membership: "up-set" });
+      t.match(await cluster.put("a", 1, GENEROUS), { outcome: "committed" });
+      await settled(cluster);
+      await cluster.crash("n1", { restart: false });
+      if (isWritten) t.match(await cluster.put("a", 2, GENEROUS), { outcome: "committed" });
+      await cluster.cut("n1", "n2");
+      await cluster.restart("n1");
+      t.match(await cluster.put("a", 3, GENEROUS), { outcome: "committed" });
+      t.match(nodeOf(await cluster.status(), "n1"), { state: "catching-up" });
+    },
+  );
+}
 
 t.test("a replica is copied from one that is complete, though another one is up before it", async (t) => {
   const data = temporaryFolder(t);

@@ -2,13 +2,15 @@
 
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
-import { connect, open, serve, settled } from "../../../fixture.js";
+import { ANSWER_MS } from "../../../../runtime/nodes/control.js";
+import { connect, givenUpWhen, open, serve, settled } from "../../../fixture.js";
 import { gateSample } from "../../../sample.js";
 import { leaveFree, MIB, noDisk, smallDisk } from "../../../small-disk.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -18,6 +20,7 @@ import { fileOf, flip, journalOf, QUICK } from "./damaged-cluster.js";
 
 const ROW = "value-to-damage";
 const RECORD = "record-to-damage";
+const MANUAL = { autoRepair: false };
 const COMMITTED = { outcome: "committed" };
 
 /** A running cluster whose storage has had a row and a log record since an earlier run. */
@@ -26,7 +29,7 @@ async function used(t: Test, options: OpenOptions, data = temporaryFolder(t)) {
   await first.put("row", ROW);
   await first.del("nothing", { id: RECORD });
   await first.close();
-  return { data, ...(await reopened(t, data)) };
+  return { data, ...(await reopened(t, data, MANUAL)) };
 }
 
 async function reopened(t: Test, data: string, options: OpenOptions = {}) {
@@ -103,7 +106,7 @@ for (const [name, harm] of gateSample(Object.entries(HARMS), { stride: 3 })) {
   t.test(`an outdated source does not replace storage with a damaged ${name}`, async (t) => {
     const data = await withOutdatedSource(t);
     harm(data);
-    const { cluster, log } = await reopened(t, data, { autoRepair: true });
+    const { cluster, log } = await reopened(t, data);
     const end = () => log.find(({ event }) => /^auto-repair(ed|-blocked)$/.test(event));
     await until("the automatic repair has ended", () => end() !== undefined);
     t.match(end(), { event: "auto-repair-blocked", reason: "outdated-source", says: LACK.message });
@@ -120,7 +123,7 @@ for (const [name, harm] of gateSample(Object.entries(HARMS), { stride: 3 })) {
 t.test("an outdated in-sync replica does not resume alone after a clean stop", async (t) => {
   const data = await withOutdatedSource(t, { membership: "up-set" });
   flip(fileOf(data, "n1"), ROW);
-  const { cluster } = await reopened(t, data);
+  const { cluster } = await reopened(t, data, MANUAL);
   t.match(nodeOf(await cluster.status(), "n2"), { state: "catching-up" });
   await t.rejects(cluster.repair("n1"), LACK);
 });
@@ -137,12 +140,12 @@ t.test(
     flip(fileOf(data, "n1"), ROW);
     for (const bytes of files) rmSync(contentPath(data, "n1", bytes));
     leaveFree(disk ?? "", 9 * MIB);
-    const { cluster, log } = await reopened(t, data, { autoRepair: true });
+    const { cluster, log } = await reopened(t, data);
     const failures = () =>
       log.filter(({ reason, says }) => reason === "failed" && /needs \d+ bytes, but only/.test(says));
     await until("two failures are logged", () => failures().length >= 2);
     await cluster.close();
-    const { cluster: manual } = await reopened(t, data);
+    const { cluster: manual } = await reopened(t, data, MANUAL);
     await t.rejects(manual.repair("n1"), { code: "disk-full", message: /Nothing was changed/ });
     t.same(replaced(data), []);
     t.match(await manual.put("a", "x".repeat(100_000)), COMMITTED);
@@ -199,7 +202,7 @@ for (const command of [...gateSample(["repair", "remove"] as const), "replace"] 
     const hasAborted = command !== "replace";
     const data = await withOpenCommit(t, hasAborted);
     flip(fileOf(data, "n2"), ROW);
-    const { cluster } = await reopened(t, data);
+    const { cluster } = await reopened(t, data, MANUAL);
     await (command === "repair" ? cluster.repair("n2") : cluster.nodes[command]("n2"));
     t.equal((await cluster.get("order")).value, hasAborted ? undefined : 1);
     t.match(await cluster.put("order", 2), COMMITTED);
@@ -217,6 +220,44 @@ t.test("without that log, the advised command ends the three-phase commit", asyn
   await cluster.repair("n2", { force: true });
   t.match(await cluster.put("order", 2), COMMITTED);
   t.match(await cluster.verify(), { whole: true });
+});
+
+t.test("a commit that only the damaged replica knows survives the loss of the coordinator's log", async (t) => {
+  const { data, cluster: first } = await used(t, {});
+  await first.cut("n1", "n2");
+  await first.crash("c1", { at: "partial-decision", targets: ["n1"], restart: false, txn: "payment" });
+  await givenUpWhen(
+    async () => (await first.get("paid", { replica: "n1", read: "committed" })).value === 70,
+    (options) => first.put("paid", 70, { id: "payment", ...options }),
+  );
+  await first.close();
+  flip(fileOf(data, "n1"), ROW);
+  flip(fileOf(data, "c1"), RECORD);
+  const { cluster, log } = await reopened(t, data);
+  const end = () => log.find(({ event, node }) => node === "n1" && /^auto-repair(ed|-blocked)$/.test(event));
+  await until("the automatic repair has ended", () => end() !== undefined);
+  t.match(end(), { event: "auto-repair-blocked", reason: "coordinator-down" });
+  await cluster.repair("n1");
+  await cluster.repair("c1");
+  for (const replica of ["n1", "n2"]) t.match(await cluster.get("paid", { replica }), { value: 70 });
+});
+
+t.test("a write waits for a repair whose source stands still", async (t) => {
+  const { data, cluster: first } = await used(t, {});
+  await first.close();
+  const { cluster, log } = await reopened(t, data, { hosts: "processes" });
+  await crash(cluster, "n1");
+  flip(fileOf(data, "n1"), ROW);
+  await cluster.pause("n2");
+  await t.rejects(cluster.restart("n1"), { code: /^(corrupt|damaged)-/ });
+  const writing = cluster.put("order", 1, { id: "order" });
+  await sleep(3 * ANSWER_MS);
+  await cluster.resume("n2");
+  t.match(await writing, COMMITTED);
+  t.same(
+    log.filter(({ event }) => event === "auto-repair-blocked"),
+    [],
+  );
 });
 
 /** n1 has failed last, and does not start again. n2 and n3 are running. */
@@ -262,7 +303,7 @@ t.test("a write waits for an automatic repair, and over a connection for a manua
   const { data, cluster: first } = await used(t, {});
   await first.close();
   flip(fileOf(data, "n1"), ROW);
-  const { cluster } = await reopened(t, data, { autoRepair: true });
+  const { cluster } = await reopened(t, data);
   t.match(await cluster.put("a", 1), COMMITTED);
   const serving = await serve(cluster);
   const client = await connect(serving.url);
@@ -288,7 +329,7 @@ t.test("a write with an id waits for a repair, and keeps its id if the deadline 
   const { data, cluster: first } = await used(t, {});
   await first.close();
   flip(fileOf(data, "n1"), ROW);
-  const { cluster } = await reopened(t, data, { autoRepair: true });
+  const { cluster } = await reopened(t, data);
   t.match(await cluster.put("a", 1, { id: "automatic" }), COMMITTED);
   const serving = await serve(cluster);
   const client = await connect(serving.url);

@@ -52,7 +52,7 @@ t.test("writes wait for a replica that stalls, and those that cannot wait are re
 });
 
 t.test("a hung coordinator stops only the writes that need it, until it is restarted", { skip }, async (t) => {
-  await using cluster = await open({ ...PROCESSES, chaos: false });
+  await using cluster = await open({ ...PROCESSES, chaos: false, watchdogMs: 0 });
   freeze(Number(nodeOf(await cluster.status(), "c1").pid));
   const led = await burst(cluster, { protocol: "2pc", deadlineMs: 2000 });
   t.equal(endsOf(led).includes("committed"), false);

@@ -8,7 +8,7 @@ import { tryOr } from "../../../../runtime/support/thrown-values.js";
 import { defaultDeadlines, GENEROUS, open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
-const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, hosts: "processes" });
+const cluster = await defaultDeadlines.open({ temporary: true, replicas: 2, hosts: "processes", watchdogMs: 0 });
 t.teardown(() => cluster.close());
 
 const codeOf = (work: Promise<unknown>) =>
@@ -57,7 +57,7 @@ t.test("reads wait for a replica that stalls, and only those beyond the limit in
 });
 
 t.test("a frozen coordinator stops no plain write, however many other writes have timed out", async (t) => {
-  await using own = await open({ temporary: true, replicas: 2, hosts: "processes" });
+  await using own = await open({ temporary: true, replicas: 2, hosts: "processes", watchdogMs: 0 });
   const thaw = await freeze(own, "c1");
   try {
     const led = Array.from({ length: 1100 }, (_, n) => own.put(`led/${n}`, n, { id: `led-${n}`, deadlineMs: 8000 }));

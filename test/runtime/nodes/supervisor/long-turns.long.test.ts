@@ -1,8 +1,10 @@
 /** The watchdog with real threads and processes: it spares a node that computes or whose disk has paused, and ends one that spins. */
 
 import { spawn, spawnSync } from "node:child_process";
+import inspector from "node:inspector";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { poll, until } from "../../../../cli/terminal/polling.js";
 import { activityOf } from "../../../../runtime/nodes/state/activity.js";
@@ -83,6 +85,18 @@ t.test("the watchdog ends a thread that spins", async (t) => {
   await until("n1 has ended", () => log.some((says) => says.includes("it has been computing")), 600_000);
   t.match(await cluster.put("a", 1), COMMITTED);
   t.match(nodeOf(await cluster.status(), "n1"), { restarts: 1 });
+});
+
+t.test("the watchdog spares a thread that stands still while a debugger can be attached", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1, watchdogMs: WATCHDOG_MS });
+  const restarts = async () => nodeOf(await cluster.status(), "n1").restarts;
+  {
+    using _ = inspector.open(0, "127.0.0.1");
+    await runInThread("n1", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);");
+    await sleep(2 * WATCHDOG_MS);
+    t.equal(await restarts(), 0);
+  }
+  await until("n1 has restarted", async () => (await restarts()) > 0);
 });
 
 t.test("without /proc, ps shows whether a process runs", { skip: skipOnWindows("SIGSTOP") }, async (t) => {
