@@ -153,11 +153,7 @@ export class Assembly {
     this.tracing = this.#tracerOf(parts);
     this.supervisor = this.#supervisorOf();
     const { supervisor } = this;
-    this.#watchdog = new Watchdog(supervisor, {
-      isPaused: (host) => this.faults.isPaused(host),
-      isDispensable: (node) => isDispensable(node, shape, supervisor),
-      calls: this.router,
-    });
+    this.#watchdog = this.#watchdogOf(parts);
     const [checkOpen, checkTried] = [() => whole.checkOpen(), () => whole.checkTried()];
     this.inspection = new Inspection(supervisor, shape.replicas, checkOpen, this.#examiners);
     this.faults = new FaultInjector(supervisor, shape, checkTried);
@@ -192,6 +188,14 @@ export class Assembly {
     // A replica that catches up names no leader, so writes that go there would not find the leader by themselves.
     this.router.coordinators.follow(status.leader);
     return status;
+  }
+
+  #watchdogOf({ shape }: Parts): Watchdog {
+    return new Watchdog(this.supervisor, {
+      isPaused: (host) => this.faults.isPaused(host),
+      isDispensable: (node) => isDispensable(node, shape, this.supervisor),
+      calls: this.router,
+    });
   }
 
   #metricsOf(): Metrics {

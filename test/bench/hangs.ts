@@ -1,5 +1,5 @@
 /**
- * `npm run hangs -- table [RUNS [SETUP]]` measures the table in `docs/operations/replicas.md`.
+ * `npm run hangs -- table [RUNS [SETUP]]` shows which failures stop writes, as in the first table of `docs/operations/replicas.md`.
  * `npm run hangs -- overload [MINUTES]` overloads a cluster, and fails if the watchdog restarts a node.
  * `npm run hangs -- outage [MINUTES [SETUP]]` measures the memory during long outages, and the time to the first commit after them.
  */

@@ -4,6 +4,7 @@ import type { Mutant, Patch } from "./mutants.js";
 
 const SIMULATED = "test/cli/prove/simulation/bounds.long.test.js";
 const BACKLOGS = "test/runtime/cluster/routing/backlogs.long.test.js";
+const WATCHDOG = "test/runtime/nodes/supervisor/watchdog.test.js";
 const LONG_TURNS = "test/runtime/nodes/supervisor/long-turns.long.test.js";
 const GOLDEN = "test/golden/golden.test.js";
 const ROUTER = "runtime/cluster/routing/router.js";
@@ -54,11 +55,16 @@ export const BOUND_MUTANTS: readonly Mutant[] = [
     find: "isRunnable || workedMs > 0 || pageReads !== before.pageReads",
     put: "false",
   }),
-  bound("the watchdog takes an idle replica for a working disk", LONG_TURNS, "the watchdog spares threads while", {
-    file: "runtime/nodes/supervisor/watchdog.js",
-    find: "!other || this.#isProbing",
-    put: "!other",
-  }),
+  bound(
+    "the watchdog takes an idle replica for a working disk",
+    WATCHDOG,
+    "a node that waits for its disk is ended only",
+    {
+      file: "runtime/nodes/supervisor/watchdog.js",
+      find: "!other || this.#isProbing",
+      put: "!other",
+    },
+  ),
   bound("no read waits for room", "test/runtime/cluster/routing/overload.long.test.js", "reads wait", {
     file: "runtime/cluster/routing/outbox.js",
     find: "this.#queries.add([node], query);",

@@ -24,7 +24,13 @@ const REPLICAS = ["n1", "n2", "n3"];
 const SLOW_MS = 500;
 const STALL_MS = WATCHDOG_MS + 5000;
 
-type Victim = { cluster: ReturningCluster; data: string; node: string; pid: number; commits(): Promise<void> };
+type Victim = {
+  cluster: ReturningCluster;
+  data: string;
+  node: string;
+  pid: number;
+  commits(count: number): Promise<void>;
+};
 
 /** Each function resolves when its fault has taken effect. */
 const FAULTS: Record<string, (victim: Victim) => Promise<unknown>> = {
@@ -37,7 +43,7 @@ const FAULTS: Record<string, (victim: Victim) => Promise<unknown>> = {
   },
   async "slow disk"({ data, node, commits }) {
     afflict(data, node, SLOW_MS);
-    await commits();
+    await commits(4);
     afflict(data, node, "none");
   },
   async "stalled disk"({ cluster, data, node }) {
@@ -72,7 +78,10 @@ async function play(t: Test, shape: OpenOptions, random: Random): Promise<void> 
     pause.longestMs = Math.max(pause.longestMs, performance.now() - pause.lastAt);
     pause.lastAt = performance.now();
   });
-  const commits = (least = ledger.committed + 10) => until("writes commit", () => ledger.committed >= least);
+  const commits = (count = 10): Promise<void> => {
+    const least = ledger.committed + count;
+    return until("writes commit", () => ledger.committed >= least);
+  };
   await commits();
   for (const [name, strike] of random.shuffled(Object.entries(FAULTS))) {
     await sleep(random.whole(0, 300));

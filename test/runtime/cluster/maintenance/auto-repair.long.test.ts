@@ -180,7 +180,7 @@ t.test(
     const data = copyOf(t, two);
     harm(folderOf(data, "n2"));
     const ayes = (...words: string[]) => runAyes(data, words, { AYES_URL: "" });
-    t.match(await ayes("--data", data, "--execute", "put a 1"), { err: /ayes repair n2/ });
+    t.match(await ayes("--data", data, "--execute", "put a 1"), { err: /n2 is down. Nothing was written/ });
     t.match(await ayes("backup", data, join(temporaryFolder(t), "backup.ayes")), { code: 0 });
     for (const [flags, outcome] of [
       [["--no-auto-repair"], "aborted"],
