@@ -54,7 +54,8 @@ export function addAyes(program: Command): void {
 
 async function openAndPrompt(flags: AyesFlags, hasNamedFolder: boolean): Promise<number> {
   const { prompt, runScript } = await import("./prompt.js");
-  const isScript = !isInteractive() || flags.execute !== undefined || flags.file !== undefined;
+  const isBrief = flags.execute !== undefined || flags.file !== undefined;
+  const isScript = !isInteractive() || isBrief;
   const logger = await logTo(process.stderr, flags, "error");
   const notices = isScript || flags.logLevel !== undefined ? undefined : new ReplayNotices();
   const log: Log = (entry) => {
@@ -69,8 +70,9 @@ async function openAndPrompt(flags: AyesFlags, hasNamedFolder: boolean): Promise
       `nothing was run, because these statements would not go to the URL from ${url.place}. ${remedies}`,
     );
   }
-  const opening = open({ trace: true, ...flags, log }, { [OWNER_FAULTS]: true });
-  const cluster = await opening.catch((error) => refuseSecond(error, flags.data));
+  // The end of the statements would cancel a repair.
+  const options = { trace: true, ...(isBrief && { autoRepair: false }), ...flags, log };
+  const cluster = await open(options, { [OWNER_FAULTS]: true }).catch((error) => refuseSecond(error, flags.data));
   const link = embedded(cluster);
   let served: { served: Serving; taken: boolean } | undefined;
   try {

@@ -8,6 +8,7 @@ import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { poll, until } from "../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
+import { WATCHDOG_MS } from "../../../runtime/nodes/supervisor/watchdog.js";
 import { runAyes, startAyes } from "../../cli/ayes.js";
 import { pageAfter } from "../../cli/diagram/first-page.js";
 import { silentUrl } from "../../contract/ports.js";
@@ -60,7 +61,7 @@ async function adviceAt({ server, cluster, ayes }: Awaited<ReturnType<typeof dep
 t.jobs = 3;
 
 t.test("the advised command restarts a frozen process, and spares a node that responds", async (t) => {
-  const site = await deploy(t, temporaryFolder(t), ["up", "--hosts", "processes", "--replicas", "2"]);
+  const site = await deploy(t, temporaryFolder(t), ["up", "--hosts=processes", "--replicas=2", "--watchdog-ms=0"]);
   const { cluster, ayes, url, token } = site;
   for (const node of ["n2", "c1"]) {
     process.kill(Number(nodeOf(await cluster.status(), node).pid), "SIGSTOP");
@@ -117,10 +118,10 @@ t.test("for a node on another machine, the reply says what to do there", async (
 });
 
 t.test("a frozen thread is ended by `restart`, or by the watchdog", async (t) => {
-  for (const watchdogMs of [undefined, 3000]) {
+  for (const watchdogMs of [0, 3000]) {
     await using cluster = await open({ temporary: true, replicas: 1, watchdogMs });
     await runInThread("n1", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);");
-    if (watchdogMs === undefined) await becomes(cluster, "n1", "silent").then(() => cluster.restart("n1"));
+    if (watchdogMs === 0) await becomes(cluster, "n1", "silent").then(() => cluster.restart("n1"));
     await until("n1 has restarted", async () => nodeOf(await cluster.status(), "n1").restarts > 0);
     t.match(await cluster.put("a", 1), COMMITTED);
   }
@@ -153,6 +154,15 @@ for (const [setup, nodes] of gateSample(
     t.same([...ledger.staleReads, ...(await violationsOf(cluster, ledger.told))], []);
   });
 }
+
+t.test("with `chaos`, a frozen node stays frozen", async (t) => {
+  await using cluster = await open({ temporary: true, replicas: 1, hosts: "processes", chaos: true });
+  const pid = Number(nodeOf(await cluster.status(), "n1").pid);
+  process.kill(pid, "SIGSTOP");
+  await sleep(WATCHDOG_MS + 2000);
+  t.match(nodeOf(await cluster.status(), "n1"), { state: "silent", restarts: 0 });
+  process.kill(pid, "SIGCONT");
+});
 
 t.test("the watchdog spares a paused node, but `restart` ends it", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1, hosts: "processes", chaos: true, watchdogMs: 2000 });

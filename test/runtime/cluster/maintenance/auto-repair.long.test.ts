@@ -1,4 +1,4 @@
-/** With `autoRepair`, a damaged replica is repaired however its damage was found. Each other case is left alone, with a reason. */
+/** A damaged replica is repaired however its damage was found. Each other case is left alone, with a reason. */
 
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,8 +8,8 @@ import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.j
 import type { OpenOptions } from "../../../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { readShape } from "../../../../runtime/cluster/data-folder/cluster-file.js";
-import { runAyes } from "../../../cli/ayes.js";
-import { open } from "../../../fixture.js";
+import { runAyes, startAyes } from "../../../cli/ayes.js";
+import { connect, open } from "../../../fixture.js";
 import { gateSample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { harm, harmSilently } from "../../../storage/harm.js";
@@ -32,7 +32,7 @@ const folderOf = (data: string, node: string): string => join(data, "nodes", nod
 
 async function opened(t: Test, data: string, options: OpenOptions = {}): Promise<Watched> {
   const log: LogEntry[] = [];
-  const cluster = await open({ data, autoRepair: true, log: (entry) => log.push(entry), ...options });
+  const cluster = await open({ data, log: (entry) => log.push(entry), ...options });
   t.teardown(() => cluster.close());
   return { cluster, log, data };
 }
@@ -162,10 +162,10 @@ t.test("a repair that fails is retried", async (t) => {
   await isRepaired(t, watched);
 });
 
-t.test("without the option nothing is repaired", async (t) => {
+t.test("with `autoRepair: false` nothing is repaired", async (t) => {
   const data = copyOf(t, two);
   harm(folderOf(data, "n2"));
-  const { cluster, log } = await opened(t, data, { autoRepair: undefined });
+  const { cluster, log } = await opened(t, data, { autoRepair: false });
   t.equal((await cluster.verify()).whole, false);
   t.equal(nodeOf(await cluster.status(), "n2").state, "gave-up");
   t.same(
@@ -173,6 +173,28 @@ t.test("without the option nothing is repaired", async (t) => {
     [],
   );
 });
+
+t.test(
+  "`ayes up` repairs, but not with --no-auto-repair, and no command that opens the folder for a moment",
+  async (t) => {
+    const data = copyOf(t, two);
+    harm(folderOf(data, "n2"));
+    const ayes = (...words: string[]) => runAyes(data, words, { AYES_URL: "" });
+    t.match(await ayes("--data", data, "--execute", "put a 1"), { err: /n2 is down. Nothing was written/ });
+    t.match(await ayes("backup", data, join(temporaryFolder(t), "backup.ayes")), { code: 0 });
+    for (const [flags, outcome] of [
+      [["--no-auto-repair"], "aborted"],
+      [[], "committed"],
+    ] as const) {
+      t.same(readdirSync(join(data, "nodes")).sort(), ["c1", "n1", "n2"]);
+      const server = await startAyes(data, ["up", "--data", data, "--port", "0", ...flags]);
+      t.teardown(server.kill);
+      await using client = await connect(server.ready.trim().replace("ready ", ""));
+      t.match(await client.put("a", 1), { outcome });
+      await server.kill();
+    }
+  },
+);
 
 t.test("the option is refused for replicas on other machines", async (t) => {
   const data = join(temporaryFolder(t), "data");
