@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type * as Ayes from "../../runtime/client.js";
 import { connect, generous } from "../fixture.js";
-import { NO_HISTORY, releasedPackage } from "../runtime/released.js";
+import { NO_HISTORY, OLDEST_SERVER, releasedPackage } from "../runtime/released.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { type Test, t } from "../tap.js";
 
@@ -59,7 +59,7 @@ async function answersOf(folder: string, url: string): Promise<unknown> {
 }
 
 t.test("old and new clients with old and new servers", { skip: NO_HISTORY }, async (t) => {
-  const old = await releasedPackage();
+  const old = await releasedPackage(OLDEST_SERVER);
   const [{ url: oldServer }, { url: newServer }] = await Promise.all([serverOf(t, old), serverOf(t, HERE)]);
   const expected = await answersOf(old, oldServer);
   t.match(expected, /"value":\{"a":2\}/, "the last release has run all calls");
@@ -68,15 +68,15 @@ t.test("old and new clients with old and new servers", { skip: NO_HISTORY }, asy
   t.equal(await answersOf(HERE, newServer), expected, "a new client with a new server");
 });
 
-t.test("an old server gets concurrent writes one by one", { skip: NO_HISTORY }, async (t) => {
-  await using app = await connect((await serverOf(t, await releasedPackage())).url);
-  const results = await Promise.all(Array.from({ length: 20 }, (_, index) => app.put(`key/${index}`, index)));
-  t.same(new Set(results.map(({ outcome }) => outcome)), new Set(["committed"]));
-  t.equal(new Set(results.map(({ txn }) => txn)).size, 20, "its validators cannot refuse a batch");
+t.test("a server of 0.11.0 is refused when the client connects", { skip: NO_HISTORY }, async (t) => {
+  await t.rejects(connect((await serverOf(t, await releasedPackage())).url), {
+    code: "other-version",
+    message: /runs a release of Ayes before 0\.12\.0.* Upgrade the server/,
+  });
 });
 
 t.test("a busy client loses no call over a restart of either server", { skip: NO_HISTORY }, async (t) => {
-  for (const folder of [await releasedPackage(), HERE]) {
+  for (const folder of [await releasedPackage(OLDEST_SERVER), HERE]) {
     const { url, data, server, ended } = await serverOf(t, folder);
     await using app = await connect(url);
     server.kill("SIGTERM");

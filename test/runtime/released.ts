@@ -10,6 +10,8 @@ import { skipWithout } from "../requirements.js";
 
 /** The commit of 0.11.0. */
 const LAST_RELEASE = "c8c230e0";
+/** The commit of 0.12.0, the oldest server to which a client connects. */
+export const OLDEST_SERVER = "810f6ba2";
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 export const NO_HISTORY = skipWithout(
@@ -18,19 +20,19 @@ export const NO_HISTORY = skipWithout(
 );
 
 /** Unpacks the release within `dist`, where it finds the packages of this checkout. Test files run in parallel, so each has its own folder. */
-function unpack(more: readonly string[] = []): string {
-  const folder = mkdtempSync(`${ROOT}dist/.release-${LAST_RELEASE}-`);
+function unpack(more: readonly string[] = [], commit = LAST_RELEASE): string {
+  const folder = mkdtempSync(`${ROOT}dist/.release-${commit}-`);
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   const paths = ["actors", "storage", "runtime", "tsconfig.json", ...more];
-  const input = execFileSync("git", ["archive", LAST_RELEASE, ...paths], { cwd: ROOT, maxBuffer: 2 ** 28 });
+  const input = execFileSync("git", ["archive", commit, ...paths], { cwd: ROOT, maxBuffer: 2 ** 28 });
   execFileSync("tar", ["-x", "-C", folder], { input });
   return folder;
 }
 
 /** Runs the release's own build, without the dashboard, and resolves with the folder of the package. */
-export function releasedPackage(): Promise<string> {
-  return builtOnce(`package-${LAST_RELEASE}`, async () => {
-    const cwd = unpack(["cli", "package.json", "package-lock.json"]);
+export function releasedPackage(commit = LAST_RELEASE): Promise<string> {
+  return builtOnce(`package-${commit}`, async () => {
+    const cwd = unpack(["cli", "package.json", "package-lock.json"], commit);
     symlinkSync(`${ROOT}node_modules`, `${cwd}/node_modules`);
     await promisify(execFile)(`${ROOT}node_modules/.bin/tsc`, ["-b", "cli", "--noCheck"], { cwd });
     await promisify(execFile)(process.execPath, ["dist/cli/build/bundle.js"], { cwd });

@@ -30,7 +30,6 @@ import {
 import { checkRule } from "../../validation/validators.js";
 import { checkChanges } from "../../validation/watches.js";
 import { type ArgumentKind, CALLS, type Method } from "../calls/table.js";
-import { OLDEST_PEER } from "./wire-format.js";
 
 /** The two ends of something that crosses. What is read may be anything. */
 type Crossing = { write(given: unknown): unknown; read(crossed: unknown): unknown };
@@ -131,7 +130,7 @@ function readSnapshotOptions(options: unknown = {}): object {
 /** A client that does not ask for the short form of entries would misread them. */
 export function requireShort(isShort: unknown): void {
   if (isShort === true) return;
-  const detail = `this client runs a release of Ayes before ${OLDEST_PEER}, which the server does not support`;
+  const detail = "this client runs a release of Ayes before 0.11.0, which the server does not support";
   throw new AyesError("invalid", detail, { next: "upgrade the client" });
 }
 

@@ -33,7 +33,6 @@ export type DialedLink = {
   delayMs: number;
   connection: string | undefined;
   protocol: Greeting["protocol"];
-  release: Greeting["release"];
   /** The secret with which a later connection replaces this one. */
   client: string;
   reader: FrameReader;
@@ -191,7 +190,11 @@ function receiveGreeting(url: URL, socket: Socket, head: Buffer): Promise<Omit<D
 function greetedBy(url: URL, greeting: unknown): Omit<DialedLink, "socket" | "client" | "reader" | "early"> {
   if (!isGreeting(greeting)) throw noCluster(url, "the server there did not send an Ayes handshake");
   const { ayes, cluster, delayMs = 0, connection, protocol, release } = greeting;
-  if (ayes === LINK_VERSION) return { cluster, delayMs, connection, protocol, release };
+  if (ayes === LINK_VERSION && release === undefined) {
+    const detail = `the server at ${url.origin} runs a release of Ayes before 0.12.0, which this client does not support. Nothing was written`;
+    throw new AyesError("other-version", detail, { next: "upgrade the server" });
+  }
+  if (ayes === LINK_VERSION) return { cluster, delayMs, connection, protocol };
   const detail = `the server at ${url.origin} uses protocol version ${ayes}, but this client uses version ${LINK_VERSION}`;
   const next = "use the same release of Ayes on both sides";
   throw new AyesError("other-version", detail, { next });

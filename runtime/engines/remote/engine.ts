@@ -9,7 +9,6 @@ import type { Result } from "../../api/operations.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { ofFreshId } from "../../encoding/results.js";
-import { messageOf } from "../../support/thrown-values.js";
 import { type CheckedTransaction, checkTransaction } from "../../validation/transactions.js";
 import { DelegatingEngine } from "../calls/engine.js";
 import { type Method, type Parts, partsFrom, rowOf } from "../calls/table.js";
@@ -19,7 +18,6 @@ import { LinkCalls } from "./connection.js";
 import { dialPatiently, parseUrl } from "./dial.js";
 import { LiveCoordinators } from "./live-coordinators.js";
 import { withWindows } from "./transfer-window.js";
-import { OLDEST_PEER } from "./wire-format.js";
 
 /** How long to wait for a cluster that is being opened. */
 const OPENING_MS = 15_000;
@@ -37,20 +35,9 @@ export async function connectRemote(
 ): Promise<RemoteEngine> {
   const parsed = parseUrl(url, options);
   const link = await dialPatiently(parsed, options, openingMs);
-  const calls = new LinkCalls(parsed, options, link);
-  if (link.release === undefined) await refuseUnsupported(calls, parsed);
-  const engine = new RemoteEngine(calls, 2 * link.delayMs);
+  const engine = new RemoteEngine(new LinkCalls(parsed, options, link), 2 * link.delayMs);
   engine.protocol = link.protocol;
   return engine;
-}
-
-/** A server that names no release is supported only if it knows the latest field of a query. The query has no keys, so nothing is read. */
-async function refuseUnsupported(calls: LinkCalls, { origin }: URL): Promise<void> {
-  const refusal = await calls.call("snapshot", [{ expiries: true }], DEFAULT_DEADLINE_MS).catch(messageOf);
-  if (!String(refusal).includes('unknown field "expiries"')) return;
-  calls.close();
-  const detail = `the server at ${origin} runs a release of Ayes before ${OLDEST_PEER}, which this client does not support. Nothing was written`;
-  throw new AyesError("other-version", detail, { next: "upgrade the server" });
 }
 
 export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
@@ -104,16 +91,7 @@ async function ask(calls: LinkCalls, method: Method, args: readonly unknown[], s
   const { deadlineMs = DEFAULT_DEADLINE_MS } = rowOf(method);
   const options = crossing.findLast((argument) => typeof argument === "object") as { deadlineMs: number };
   const waitMs = deadlineMs === "asked" ? options.deadlineMs : deadlineMs;
-  return readAnswer(method, await calls.call(method, crossing, waitMs, signal).catch(refuseOlder));
-}
-
-/** All that crosses was checked here: what the other end does not know is newer than it. */
-function refuseOlder(error: unknown): never {
-  const { code, message } = asAyesError(error);
-  const unknown = code === "invalid" ? /unknown (?:method|field) "(\w+)"/.exec(message)?.[1] : undefined;
-  if (unknown === undefined) throw error;
-  const detail = `the server runs an older release of Ayes than this client, and does not support \`${unknown}\``;
-  throw new AyesError("other-version", detail, { next: "upgrade the server" });
+  return readAnswer(method, await calls.call(method, crossing, waitMs, signal));
 }
 
 async function commit(

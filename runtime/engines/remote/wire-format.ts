@@ -14,8 +14,6 @@ export const LINK_NAME = "ayes";
 export const CLIENT_HEADER = "ayes-client";
 /** Raised when a change breaks older clients or servers. */
 export const LINK_VERSION = 4;
-/** The oldest release that may be at the other end of a link. */
-export const OLDEST_PEER = "0.11.0";
 
 /** The first frame of a server. */
 export type Greeting = {

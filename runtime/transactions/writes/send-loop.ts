@@ -107,9 +107,7 @@ export class SendLoop {
       return sending.batch && result.outcome === "committed" ? { ...result } : result;
     } catch (error) {
       const { definite, kind, why } = asAyesError(error);
-      // A server of 0.11.0 refuses the field that marks a batch.
-      const isRefused = (definite && kind !== "unavailable") || why.code === "other-version";
-      const mayPass = isRefused || (definite && sending.write.deadline.patienceMs() > 0);
+      const mayPass = definite && (kind !== "unavailable" || sending.write.deadline.patienceMs() > 0);
       if (batch.writes.length === 1 || !mayPass) throw error;
       return { outcome: "aborted", txn: newId(), why };
     }

@@ -83,7 +83,10 @@ t.test("an interrupted import is finished, although some of its jobs have run", 
   let commits = 0;
   const transact: Target["transact"] = (operations, how) =>
     ++commits > 1 ? Promise.reject(new Error("killed")) : app.transact(operations, how);
-  await t.rejects(importing({ ...Object(app), transact, jobs: Object(app).jobs }, text), /killed/);
+  await t.rejects(
+    importing({ ...Object(app), writesFrom: () => ({ transact }), jobs: Object(app).jobs }, text),
+    /killed/,
+  );
   const first = await ran(app);
   await importing(app, text);
   t.same([first.length > 0, [...first, ...(await ran(app))].sort()], [true, MANY.toSorted()]);
