@@ -32,7 +32,9 @@ export type WriterOptions = {
   tally?: Tally | undefined;
 };
 
-type Rules = Pick<Write, "id" | "retry" | "decision" | "ownChecks" | "ofFunction"> & { checks: readonly unknown[] };
+type Rules = Pick<Write, "id" | "retry" | "decision" | "sender" | "ownChecks" | "ofFunction"> & {
+  checks: readonly unknown[];
+};
 
 export class Writer {
   readonly engine: Engine;
@@ -103,11 +105,13 @@ export class Writer {
     return released && unlessAborted(signal, within(deadline.leftMs / 2, released), () => undefined);
   }
 
-  /** Whether a write says nothing of what must hold, and may wait for the earlier writes of its keys. */
-  #orders({ retry, checks, ownChecks = 0, decision, ofFunction }: Rules): boolean {
-    return (
-      this.#options.ordersWrites === true && retry !== false && checks.length === ownChecks && !(decision ?? ofFunction)
-    );
+  /**
+   * Whether a write says nothing of what must hold, and may wait for the earlier writes of its keys. The requests to a server have no
+   * order of calls, so one with an `id` does not wait, and gets a definite answer at a locked key.
+   */
+  #orders({ id, retry, checks, ownChecks = 0, decision, sender, ofFunction }: Rules): boolean {
+    if (!this.#options.ordersWrites || retry === false || (id !== undefined && sender !== undefined)) return false;
+    return checks.length === ownChecks && !(decision ?? ofFunction);
   }
 
   #keysOf({ operations, checks }: Write, isOrdered: boolean): QueuedKeys {

@@ -62,7 +62,7 @@ t.test("an import waits for a database that restarts", { skip: SKIP.PostgreSQL }
   async function* input(): AsyncGenerator<Uint8Array> {
     yield Buffer.from('{"key":"ann","value":1}\n');
   }
-  const importing = new Importer({ transact, queue: undefined as never, files: undefined as never }, 0)
+  const importing = new Importer({ writesFrom: () => ({ transact }) } as never, 0)
     .run(objectsIn(input()))
     .catch(String);
   await until("the import has met the outage", () => refusals.length > 0);
