@@ -10,7 +10,7 @@ import { isTraced } from "../diagnostics/tracing.js";
 import { lacksOnlyCoordinator, refuse, resultOfEarlier, underFreshId } from "../encoding/results.js";
 import { OWNER_FAULTS } from "../engines/calls/roles.js";
 import type { ClusterAdmin, ClusterEngine } from "../engines/engine.js";
-import { outcomeWithSends, whileSending } from "../engines/first-sends.js";
+import { outcomeWithSends } from "../engines/first-sends.js";
 import { withRecords } from "../engines/idempotency.js";
 import { compareWithCommit } from "../engines/released-content.js";
 import { isBeingRepaired, staysDown } from "../engines/retries.js";
@@ -87,9 +87,10 @@ export class EmbeddedEngine implements ClusterEngine {
     if (id === undefined) return run();
     const withoutContent = async (error: unknown): Promise<Result> => {
       if (asAyesError(error).code !== "no-content") throw error;
-      return resultOfEarlier(await this.#outcome(id), () => compareWithCommit(this, id, transaction, run), error);
+      const compare = (): Promise<Result> => compareWithCommit(this, id, transaction, run);
+      return this.#unlessForced(await resultOfEarlier(await this.#outcome(id), compare, error));
     };
-    return whileSending(id, () => run().catch(withoutContent)).then((result) => this.#unlessForced(result));
+    return run().then((result) => this.#unlessForced(result), withoutContent);
   }
 
   /** Among in-sync replicas, the next attempt goes without that node. */
@@ -99,9 +100,9 @@ export class EmbeddedEngine implements ClusterEngine {
   }
 
   /** An abort does not prove that nothing was written if an operator has forced a participant to commit. */
-  async #unlessForced(result: Result): Promise<Result> {
-    const why = result.outcome === "aborted" && (await this.#mismatchOf(result));
-    return why ? { outcome: "unknown", txn: result.txn, why } : result;
+  #unlessForced(result: Result): Result | Promise<Result> {
+    if (result.outcome !== "aborted") return result;
+    return this.#mismatchOf(result).then((why) => (why ? { outcome: "unknown", txn: result.txn, why } : result));
   }
 
   /** A heuristic decision cannot contradict a readable log, so an abort with a logged reason needs no question to the nodes. */

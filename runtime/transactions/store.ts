@@ -93,6 +93,7 @@ export type OriginWrites = Pick<ReturningStore, "put" | "del" | "transact" | "tr
   deleteFile: ReturningStore["files"]["delete"];
 };
 
+const NO_OPTIONS = { options: {}, lifetime: {} };
 /** How long `close` waits for earlier calls if it has no `deadlineMs`. */
 const CLOSING_MS = 5000;
 
@@ -396,6 +397,7 @@ export function writesFrom(store: Pick<ReturningStore, "transact">, origin: Orig
 }
 
 function putOptionsOf(given: PutOptions | undefined): { options: TransactOptions; lifetime: Expiry } {
+  if (given === undefined) return NO_OPTIONS;
   requireRecord("put", given);
   const { ttlMs, expiresAt, ...options } = given ?? {};
   requireFields(options, PUT_FIELDS, "the options");

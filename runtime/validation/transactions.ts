@@ -61,11 +61,10 @@ export type CheckedOptions = {
   protocol: ProtocolName | undefined;
   deadlineMs: number;
   checks: CoreCheck[];
-  signal?: Signal;
-  /** Is set only if the caller has passed `retry: false`. */
-  retry?: false;
+  signal?: Signal | undefined;
+  retry?: boolean | undefined;
   /** The stores for which its outcome is kept. */
-  decision?: DecisionOptions;
+  decision?: DecisionOptions | undefined;
 };
 
 /** A transaction that was checked and encoded. It shares nothing with the arguments of its call. */
@@ -83,11 +82,13 @@ export type CheckedTransaction = Omit<CheckedOptions, "deadlineMs"> & {
 
 /** Checks a whole transaction, with the limits on all of it, and starts its deadline. */
 export function checkTransaction(given: unknown, options?: unknown): CheckedTransaction {
-  const { deadlineMs, ...how } = checkOptions(options);
-  const total = sizeWith(how.checks);
-  const staged = new Map<string, StagedContent>();
-  const operations = checkOperations(given, (key, content) => staged.set(key, { ...content }), total);
-  return { operations, deadline: new Deadline(deadlineMs), staged: staged.size > 0 ? staged : undefined, ...how };
+  const { id, protocol, deadlineMs, signal, checks, decision, retry } = checkOptions(options);
+  let staged: Map<string, StagedContent> | undefined;
+  const onStaged: OnStaged = (key, content) => {
+    staged = (staged ?? new Map()).set(key, { ...content });
+  };
+  const operations = checkOperations(given, onStaged, sizeWith(checks));
+  return { operations, checks, id, protocol, deadline: new Deadline(deadlineMs), signal, decision, retry, staged };
 }
 
 /** Completes the rows of staged contents, which only the engine knows. Throws `no-content` or `too-large`. */
@@ -117,10 +118,10 @@ export function checkOptions(options: unknown = {}): CheckedOptions {
     id: record.id === undefined ? undefined : checkId(record.id),
     protocol: record.protocol === undefined ? undefined : checkProtocol(record.protocol),
     deadlineMs: checkDeadline(record.deadlineMs),
-    ...(record.signal !== undefined && { signal: checkSignal(record.signal) }),
+    signal: record.signal === undefined ? undefined : checkSignal(record.signal),
     checks: checkChecks(record.checks),
-    ...(record.decision !== undefined && { decision: checkDecision(record.decision, record.id) }),
-    ...(record.retry === false && { retry: false }),
+    decision: record.decision === undefined ? undefined : checkDecision(record.decision, record.id),
+    retry: record.retry,
   };
 }
 
@@ -142,17 +143,18 @@ export function checkOperations(
   const list = requireList(operations, "operations", Number.POSITIVE_INFINITY);
   const counted = countedIn(list);
   requireCount(counted, "operations", LIMITS.fileOperations);
-  requireCount(counted - list.filter((operation) => isFileOperation(Object(operation))).length, "operations");
-  const first = new Map<string, number>();
+  if (counted > LIMITS.operations)
+    requireCount(counted - list.filter((operation) => isFileOperation(Object(operation))).length, "operations");
+  const first = list.length > 1 ? new Map<string, number>() : undefined;
   const checked: CoreOperation[] = [];
   for (let index = 0; index < list.length; index += 1) {
     const operation = checkOperation(list[index], `operations[${index}]`, onStaged);
-    const earlier = first.get(operation.key);
+    const earlier = first?.get(operation.key);
     if (earlier !== undefined) {
       const detail = `operations[${earlier}] and operations[${index}] both write the same key or file. A transaction may contain only one operation for each`;
       throw new AyesError("invalid", detail, shownSubject(operation.key));
     }
-    first.set(operation.key, index);
+    first?.set(operation.key, index);
     if (index < counted) total.add(operation);
     checked.push(operation);
   }

@@ -82,7 +82,7 @@ export class SqlEngine implements Engine {
       lockTurn: (wanted) => (this.#isClosed ? undefined : this.#turnLocks.take(wanted)),
       forgetsAborts: true,
       maxBatchEntries: () => MAX_BATCH_ENTRIES,
-      minBatchDeadlineMs: () => homes.expected.tables.minBatchDeadlineMs,
+      minBatchDeadlineMs: () => (homes.found ?? homes.expected).tables.minBatchDeadlineMs,
       commitInBranch: (branches, operations, checks, changes) =>
         files.commit(checkTransaction(operations, { checks }), (checked) =>
           keys.commitWith(branches, checked, changes),

@@ -153,7 +153,8 @@ export function writeTransaction(transaction: CheckedTransaction, id: string | u
     const [ofFile, content] = [shownOperation(operation), staged?.get(operation.key)];
     return content ? { ...ofFile, content } : (ofFile ?? operation);
   });
-  return [operations, compact({ id, protocol, deadlineMs: deadline.deadlineMs, checks, retry, decision, batchSize })];
+  const how = { id, protocol, deadlineMs: deadline.deadlineMs, checks, decision, batchSize };
+  return [operations, compact({ ...how, retry: retry === false ? retry : undefined })];
 }
 
 /** Checks the arguments of `transact` that have crossed. */

@@ -93,7 +93,7 @@ export class Batches {
       if (!batch) continue;
       this.#hot.keepOutOfBatches(key);
       batch.released ??= deferred();
-      return batch.released.promise;
+      return batch.released.promise.then(() => this.releaseOf(keys));
     }
     return undefined;
   }
@@ -168,7 +168,11 @@ export class Batches {
 }
 
 function combined({ writes, deadline, sender }: Batch): Write {
-  const [operations, checks] = [writes.flatMap((write) => write.operations), writes.flatMap((write) => write.checks)];
+  const [operations, checks]: [Write["operations"], Write["checks"]] = [[], []];
+  for (const write of writes) {
+    operations.push(...write.operations);
+    checks.push(...write.checks);
+  }
   return { operations, checks, id: undefined, protocol: undefined, deadline, batchSize: writes.length, sender };
 }
 

@@ -30,7 +30,7 @@ type Sending = {
   tries: number;
   beganAt: number;
   /** The batch that its present attempt shares with other writes. */
-  batch?: Batch | undefined;
+  batch: Batch | undefined;
   failed?: Failed | undefined;
   step?: NextStep;
 };
@@ -52,7 +52,14 @@ export class SendLoop {
 
   /** With `keys`, the write may join a batch. `onAlone` is called once no batch can send the write back. */
   async send(write: Write, isOrdered: boolean, keys?: QueuedWrite, onAlone?: () => void): Promise<Result> {
-    const sending: Sending = { write, isOrdered, turns: write.ofFunction?.turns, tries: 0, beganAt: 0 };
+    const sending: Sending = {
+      write,
+      isOrdered,
+      turns: write.ofFunction?.turns,
+      tries: 0,
+      beganAt: 0,
+      batch: undefined,
+    };
     try {
       const entering = this.#takeFirstTurn(sending);
       if (entering) await entering;

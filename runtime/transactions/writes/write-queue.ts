@@ -20,29 +20,35 @@ import type { Write } from "./write.js";
 const MIN_STALL_MS = 400;
 /** After this long, a write with an unknown outcome has either locked its keys or is no longer on its way. */
 const UNKNOWN_MS = 60_000;
+const NONE: readonly string[] = [];
 const UNREFERENCED = { ref: false };
 
 export type QueueClock = { now(): number; within: typeof within };
 
 /** `sources` are the files that a write copies. Additions to one key do not wait for each other, and neither do checks. */
-export type QueuedKeys = { written: string[]; sources?: string[]; checked?: string[]; onlyAdds?: boolean };
+export type QueuedKeys = {
+  written: readonly string[];
+  sources?: readonly string[];
+  checked?: readonly string[];
+  onlyAdds?: boolean;
+};
 
 export type QueuedWrite = Required<QueuedKeys> & {
   /** The folders of its files, because no path can be both a file and a folder. */
-  folders: string[];
+  folders: readonly string[];
   /** The number of its first place, which tells the order of the calls. */
   number: number;
   place: Place;
   /** When it got its turn. */
-  sentAt?: number;
+  sentAt: number | undefined;
   /** Is set while it waits for its content. `giveUp` ends that wait. */
-  preparing?: { since: number; isOvertaken?: boolean; giveUp(): void } | undefined;
+  preparing: { since: number; isOvertaken?: boolean; giveUp(): void } | undefined;
   /** The id of a later write that has gone ahead and replaced its key. */
   winner?: string;
   /** Is set after an unknown outcome. All writes that wait for that outcome share one `lookUp`. */
   unknown?: { txn: string; lookUp?: Promise<boolean> | undefined };
   /** The names under which it is listed in `#listed`. */
-  names?: string[] | undefined;
+  names: string[] | undefined;
 };
 
 type Waiting = Pick<Write, "id" | "deadline" | "signal">;
@@ -64,13 +70,24 @@ export class WriteQueue {
   }
 
   /** The caller must `leave`. */
-  enter({ written, sources = [], checked = [], onlyAdds = false }: QueuedKeys): QueuedWrite {
-    const folders = written.flatMap(foldersOf);
+  enter({ written, sources = NONE, checked = NONE, onlyAdds = false }: QueuedKeys): QueuedWrite {
+    const folders = written.some(isFile) ? written.flatMap(foldersOf) : NONE;
     const own = sources.length === 0 ? written : [...new Set([...written, ...sources])];
     const others =
-      folders.length + checked.length === 0 ? [] : [...new Set([...folders, ...checked]).difference(new Set(own))];
+      folders.length + checked.length === 0 ? NONE : [...new Set([...folders, ...checked]).difference(new Set(own))];
     const place = onlyAdds ? this.#places.enter([], own, "additions") : this.#places.enter(own, others);
-    return { written, sources, checked, onlyAdds, folders, number: place.number, place };
+    return {
+      written,
+      sources,
+      checked,
+      onlyAdds,
+      folders,
+      number: place.number,
+      place,
+      sentAt: undefined,
+      preparing: undefined,
+      names: undefined,
+    };
   }
 
   /** Enters behind all writes to a range, or returns undefined if there are none. Stalled writes are not overtaken, as for a copy. */
@@ -207,6 +224,10 @@ export class WriteQueue {
 
 function named(prefix: string, keys: readonly string[]): string[] {
   return keys.map((key) => `${prefix}:${key}`);
+}
+
+function isFile(key: string): boolean {
+  return pathIn(key) !== undefined;
 }
 
 function foldersOf(key: string): string[] {

@@ -100,8 +100,7 @@ export class Writer {
 
   /** Waits for up to half of the deadline while an earlier write of these keys is in a batch. Returns undefined if there is none. */
   #afterBatches({ deadline, signal }: Write, keys: readonly string[]): Promise<unknown> | undefined {
-    const next = (): Promise<void> | undefined => this.#loop.batches.releaseOf(keys)?.then(next);
-    const released = next();
+    const released = this.#loop.batches.releaseOf(keys);
     return released && unlessAborted(signal, within(deadline.leftMs / 2, released), () => undefined);
   }
 
@@ -117,7 +116,7 @@ export class Writer {
   #keysOf({ operations, checks }: Write, isOrdered: boolean): QueuedKeys {
     const written = operations.map(({ key }) => key);
     if (!isOrdered) return { written, checked: checks.flatMap((check) => ("key" in check ? check.key : [])) };
-    const sources = operations.flatMap((operation) => (operation.op === "copy" ? operation.source : []));
+    const sources = operations.filter((operation) => operation.op === "copy").map(({ source }) => source);
     // Only an engine with queues for keys commits concurrent additions together. In the others they conflict.
     const onlyAdds = this.engine.capabilities.turns !== undefined && operations.every(({ op }) => op === "add");
     return { written, sources, onlyAdds };
