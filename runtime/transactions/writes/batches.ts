@@ -98,7 +98,7 @@ export class Batches {
     return undefined;
   }
 
-  /** Returns undefined if the write has to be sent alone. No other write in a batch may write its keys, or check those that it writes. */
+  /** Returns undefined if the write has to be sent alone. No write in a batch may write the keys that this one checks. */
   join(write: Write, { written, checked }: Keys): Batch | undefined {
     const { maxBatchEntries, minBatchDeadlineMs } = this.#capabilities;
     const keys = checked.length === 0 ? written : [...written, ...checked];
@@ -107,6 +107,8 @@ export class Batches {
     if (isSuspended || isHurried || keys.some((key) => this.#hot.isOutOfBatches(key))) return undefined;
     const [entries, size] = [write.operations.length + write.checks.length, sizeOf(write)];
     let batch = this.#open.get(write.sender);
+    // The queue lets additions to one key pass together.
+    if (batch && written.some((key) => this.#holders.get(key) === batch)) return undefined;
     if (!batch || entries > batch.entriesLeft || size > batch.sizeLeft) {
       const entriesLeft = maxBatchEntries?.() ?? 0;
       if (entries > entriesLeft) return undefined;
