@@ -19,6 +19,8 @@ const CHECKSUM_BYTES = 4;
 // Rows of one kind share memory, since they are needed for about as long.
 const changeRows = new Packing();
 const frames = new Packing();
+/** A larger row of changes has its own memory, which `changeRows` would keep until the next rows have filled it. */
+const SHARED_BYTES = 1024 * 1024;
 
 export function encodeRecords(place: string, records: readonly LogRecord[]): Buffer {
   // `seal` makes a copy, so the library can use its buffer again. Otherwise it would fill one new buffer after the other.
@@ -89,9 +91,10 @@ export type Encoded = { row: ChangeRow; sealed: Buffer; rows: RowSlice[] };
 
 export function encodeChanges(number: number, parts: readonly Part[]): Encoded {
   const { low, high, count } = spanOf(parts.filter(({ position }) => position > 0));
-  const packing = changeRows;
+  const valueBytes = valueBytesOf(parts);
+  const packing = valueBytes > SHARED_BYTES ? new Packing() : changeRows;
   const rows: RowSlice[] = [];
-  packing.start(valueBytesOf(parts));
+  packing.start(valueBytes);
   packing.skip(CHECKSUM_BYTES);
   packing.list(4);
   for (const figure of [low, high, count]) packing.number(figure);

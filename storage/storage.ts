@@ -36,7 +36,7 @@ export interface Storage {
   take(batch: Omit<Batch, "reach">): void;
   /** Whether something has taken effect that is not durable. */
   readonly owes: boolean;
-  /** Whether so much waits in the journal that it should be put in its place. */
+  /** Whether so much waits in the journal or in memory that it should be put in its place. */
   readonly isBehind: boolean;
   /** The last frame of the journal. Other threads may read up to that. */
   readonly frame: number;

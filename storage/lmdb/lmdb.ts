@@ -7,6 +7,7 @@ import { assert, Broken } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { ChangeQuery, ChangesFound, Entry, Key, KeyRange, Reach, Stored } from "../../actors/transaction.js";
 import { encodeFrame, type Frame, openedRow } from "../codec.js";
+import { collectGarbageAfter } from "../garbage.js";
 import { checkProgress, FORMAT, MarkWriter, type Progress, readMark, UNBEGUN } from "../guard.js";
 import { CAPACITY, FolderJournal } from "../journal.js";
 import { recover } from "../journal-recovery.js";
@@ -199,6 +200,7 @@ export class LmdbStorage implements Storage {
     const { row, sealed } = encoded;
     for (const record of records) this.#taken.records.push(record);
     if (row) this.#taken.changes.push([row.number, sealed]);
+    collectGarbageAfter(sealed.length);
   }
 
   get owes(): boolean {
@@ -206,7 +208,8 @@ export class LmdbStorage implements Storage {
   }
 
   get isBehind(): boolean {
-    return this.#journal.isLong;
+    // Rows that no frame can hold would otherwise share a commit with the next large write, and LMDB copies all rows of a commit.
+    return this.#journal.isLong || this.#changes.takenBytes > CAPACITY;
   }
 
   get frame(): number {
@@ -230,6 +233,7 @@ export class LmdbStorage implements Storage {
     const log = this.#append(records);
     let bytes = this.#changes.takenBytes + sealed.length;
     for (const logRow of log.values()) bytes += logRow?.length ?? 0;
+    collectGarbageAfter(bytes);
     // Such a frame cannot fit, so encoding would copy its rows in vain.
     if (bytes > CAPACITY) return false;
     const isWritten = guarded(this.#folder, "a commit failed", () =>

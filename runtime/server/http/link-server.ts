@@ -4,6 +4,7 @@
  */
 
 import type { Duplex } from "node:stream";
+import { collectGarbageAfter } from "../../../storage/garbage.js";
 import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
@@ -142,11 +143,14 @@ export class ServedLink {
 
   #receive(chunk: Buffer): void {
     try {
+      const frameBytes = this.#reader.expected;
       for (const batch of this.#reader.push(chunk)) {
         this.#late = void clearTimeout(this.#late);
         if (!Array.isArray(batch) || !batch.every(isCall)) throw new Error("a frame is no batch of calls");
         const calls = batch.map((call) => this.#accept(call));
-        if (this.#turn) void Promise.all(calls).then(this.#turn.end);
+        if (!this.#turn) continue;
+        collectGarbageAfter(frameBytes);
+        void Promise.all(calls).then(this.#turn.end);
         this.#turn = undefined;
       }
       if (this.#reader.expected > HEAVY_BYTES) this.#turn ??= this.#takeTurn();

@@ -2,6 +2,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import type { HttpBindings } from "@hono/node-server";
+import { collectGarbageAfter } from "../../../../storage/garbage.js";
 import { AyesError } from "../../../api/errors.js";
 import { withinOrThrow } from "../../../async/deadline.js";
 import { decode } from "../../../encoding/text/decoding.js";
@@ -79,6 +80,7 @@ export async function readBody(bindings: HttpBindings, most: number): Promise<Bu
   invite(bindings);
   const patienceMs = patienceOf(bindings.incoming.socket);
   const body = await withinOrThrow(patienceMs, gather(bindings, most), () => tooSlow(patienceMs));
+  collectGarbageAfter(body.length);
   const digests = new Digests(bindings.incoming);
   digests.update(body);
   digests.verify();

@@ -7,8 +7,8 @@ import { Admission } from "../../../async/admission.js";
 import { Deadline } from "../../../async/deadline.js";
 import { MIB, shareOfMemory } from "../../../support/machine-memory.js";
 
-/** A request takes three to five times its length in memory, so this is about half of the memory for requests. */
-const INTAKE_BYTES = shareOfMemory(1 / 48, 8, 64) * MIB;
+/** A request takes three to five times its length in memory, so this is at most about half of the memory for requests. */
+const INTAKE_BYTES = shareOfMemory(1 / 64, 8, 64) * MIB;
 
 const intake = new Admission(INTAKE_BYTES);
 

@@ -25,7 +25,8 @@ export const transactionRoutes: readonly Route[] = [
       // The cluster checks what is in the lists.
       const asked = withBytes(operations, "operations") as AnyOperation[];
       const { writes, options } = writesOf(request, cluster, given as TransactOptions);
-      return answerToResult(await writes.transact(asked, options));
+      // An `await` would keep the parsed body in memory, next to its encoded values.
+      return writes.transact(asked, options).then((result) => answerToResult(result));
     },
   },
   {

@@ -19,6 +19,11 @@ async function putOverHttp(url: string, key: string): Promise<number> {
   return response.status;
 }
 
+function privateMb(pid: number): number {
+  const [, kib] = /RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
+  return Number(kib) / 1024;
+}
+
 t.test("a large request is not read while another one has the turn", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
   const serving = await serve(cluster);
@@ -47,10 +52,7 @@ t.test("64 clients with values of 1 MB keep a server below 512 MB", { skip }, as
   const [url = ""] = /http:\/\/[\d.:]+/.exec(server.ready) ?? [];
   const apps = await Promise.all(Array.from({ length: 32 }, () => connect(url)));
   let peakMb = 0;
-  const sampling = setInterval(() => {
-    const [, kib] = /RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${server.pid}/status`, "utf8")) ?? [];
-    peakMb = Math.max(peakMb, Number(kib) / 1024);
-  }, 20);
+  const sampling = setInterval(() => (peakMb = Math.max(peakMb, privateMb(server.pid))), 20);
   // A busy machine refuses some requests after their longest wait, and can then close their connections.
   const twice = async (put: () => Promise<boolean>): Promise<void> => {
     for (const _ of [1, 2]) await until("a large put commits", put);
@@ -73,4 +75,23 @@ t.test("64 clients with values of 1 MB keep a server below 512 MB", { skip }, as
     await Promise.all(apps.map((app) => app.close()));
     await server.stop();
   }
+});
+
+t.test("transactions of 10 MB keep a server well below 512 MB", { skip }, async (t) => {
+  const server = await startAyes(temporaryFolder(t), ["up", "--port", "0"], SMALL_MACHINE);
+  t.teardown(() => server.stop());
+  const [url = ""] = /http:\/\/[\d.:]+/.exec(server.ready) ?? [];
+  await using app = await connect(url);
+  const value = "x".repeat(100_000);
+  const operations = Array.from({ length: 100 }, (_, n) => ({ op: "put" as const, key: `row/${n}`, value }));
+  const body = JSON.stringify({ operations, ...GENEROUS });
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body };
+  let peakMb = 0;
+  using _sampling = setInterval(() => (peakMb = Math.max(peakMb, privateMb(server.pid))), 20);
+  // One transaction at a time, because the speed of the machine decides how many concurrent ones the server admits.
+  for (let round = 0; round < 6; round += 1) {
+    t.match(await app.transact(operations), { outcome: "committed" });
+    t.match(await (await fetch(`${url}/v1/transactions`, request)).json(), { outcome: "committed" });
+  }
+  t.ok(peakMb > 0 && peakMb < 420, `the peak is ${Math.round(peakMb)} MB`);
 });
