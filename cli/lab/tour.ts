@@ -117,7 +117,7 @@ export class Tour {
         return current;
       },
       begin: (id, operations: readonly Operation[]) => {
-        current?.transact(operations, { id, deadlineMs: DEADLINE_MS }).then(
+        current?.transact(operations, { id, deadlineMs: DEADLINE_MS, retry: false }).then(
           // Not every tour speaks of each of them.
           (result) => told.set(id, { ...result }),
           (error: Error) => void this.#lines.push(`${id}: ${error.message}`),
