@@ -6,11 +6,11 @@ import { warn } from "../diagnostics/warnings.js";
 import { describe } from "../support/json-shape.js";
 import { reportOf } from "../support/thrown-values.js";
 
-const callbacks = new AsyncLocalStorage<true>();
+const callbacks = new AsyncLocalStorage<{ isRunning: boolean }>();
 
-/** Whether the current code belongs to a callback of `t.afterCommit`. */
+/** Whether the current code belongs to a running callback of `t.afterCommit`. */
 export function isAfterCommit(): boolean {
-  return callbacks.getStore() === true;
+  return callbacks.getStore()?.isRunning === true;
 }
 
 export class AfterCommit {
@@ -30,13 +30,15 @@ export class AfterCommit {
   }
 
   async #run(): Promise<void> {
+    const state = { isRunning: true };
     for (const work of this.#all) {
       try {
-        await callbacks.run(true, work);
+        await callbacks.run(state, work);
       } catch (error) {
         const says = "the transaction committed, but its afterCommit callback failed";
         warn("AYES_AFTER_COMMIT", `${says}: ${reportOf(error)}`);
       }
     }
+    state.isRunning = false;
   }
 }

@@ -9,6 +9,8 @@ export class OpenCalls {
   #count = 0;
   /** Holds from the time at which `close` begins to wait until the engine closes, which then refuses all calls itself. */
   isClosing = false;
+  /** The calls for which `close` does not wait: that of an `afterCommit` callback which has called `close`. */
+  #spared = 0;
   #finished: Deferred<void> | undefined;
 
   /** A call from a transaction function or from its `afterCommit` belongs to an earlier call. */
@@ -32,13 +34,14 @@ export class OpenCalls {
 
   #end(): void {
     this.#count -= 1;
-    if (this.#count === 0) this.#finished?.resolve();
+    if (this.#count <= this.#spared) this.#finished?.resolve();
   }
 
   /** Resolves when all counted calls have ended, or after this time. Returns undefined if there are none. */
   close(withinMs: number): Promise<unknown> | undefined {
     this.isClosing = true;
-    if (this.#count === 0) return undefined;
+    if (isAfterCommit()) this.#spared = 1;
+    if (this.#count <= this.#spared) return undefined;
     this.#finished ??= deferred();
     return within(withinMs, this.#finished.promise);
   }

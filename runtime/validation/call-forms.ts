@@ -88,8 +88,8 @@ export function withCheckedCalls<Owner extends object>(
 }
 
 /** A call in the application's own transaction is part of that transaction, whose callback may be unable to await a rejection. */
-function isRefusedAtClose({ name, isSynchronous }: Form, given: readonly unknown[]): boolean {
-  return !isSynchronous && name !== "close" && Object(given.at(-1)).transaction === undefined;
+function isRefusedAtClose({ name, count, isSynchronous }: Form, given: readonly unknown[]): boolean {
+  return !isSynchronous && name !== "close" && Object(given[count - 1]).transaction === undefined;
 }
 
 /** Leaves out what the caller of a callback adds: the index of an iteration, or the event for which `close` is a listener. */

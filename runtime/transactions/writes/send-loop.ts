@@ -8,6 +8,7 @@ import { unlessAborted } from "../../async/abort-signals.js";
 import { newId } from "../../encoding/ids.js";
 import { batchOf, repeatInBatch } from "../../engines/batches/unknown-batches.js";
 import type { Engine, Failed, NodeOutlook } from "../../engines/engine.js";
+import { whileSending } from "../../engines/first-sends.js";
 import { HotKeys } from "../../engines/hot-keys.js";
 import { NOT_COMPARABLE } from "../../engines/released-content.js";
 import { retryBackoffMs } from "../../engines/retries.js";
@@ -51,7 +52,12 @@ export class SendLoop {
   }
 
   /** With `keys`, the write may join a batch. `onAlone` is called once no batch can send the write back. */
-  async send(write: Write, isOrdered: boolean, keys?: QueuedWrite, onAlone?: () => void): Promise<Result> {
+  send(write: Write, isOrdered: boolean, keys?: QueuedWrite, onAlone?: () => void): Promise<Result> {
+    const loop = (): Promise<Result> => this.#loop(write, isOrdered, keys, onAlone);
+    return write.id === undefined ? loop() : whileSending(write.id, loop);
+  }
+
+  async #loop(write: Write, isOrdered: boolean, keys?: QueuedWrite, onAlone?: () => void): Promise<Result> {
     const sending: Sending = {
       write,
       isOrdered,

@@ -21,6 +21,8 @@ const MIN_STALL_MS = 400;
 /** After this long, a write with an unknown outcome has either locked its keys or is no longer on its way. */
 const UNKNOWN_MS = 60_000;
 const NONE: readonly string[] = [];
+/** Ends the wait of a write whose id has committed. It writes nothing, so it needs no turn and replaces no earlier write. */
+const REPEATS = Symbol("repeats");
 const UNREFERENCED = { ref: false };
 
 export type QueueClock = { now(): number; within: typeof within };
@@ -108,7 +110,9 @@ export class WriteQueue {
     if (write.preparing?.isOvertaken) write.place = this.enter(write).place;
     write.preparing = undefined;
     if (!write.place.turn && !this.#unknownBefore(write, waiting)) return this.#admit(write, waiting);
-    const waited = this.#wait(write, waiting).then((why) => why ?? this.#admit(write, waiting));
+    const waited = this.#wait(write, waiting).then((why) =>
+      why === REPEATS ? undefined : (why ?? this.#admit(write, waiting)),
+    );
     return unlessAborted(waiting.signal, waited, () => CANCELLED);
   }
 
@@ -134,15 +138,21 @@ export class WriteQueue {
     void this.#clock.within(UNKNOWN_MS, deferred().promise, UNREFERENCED).then(() => this.#unlist(write));
   }
 
-  async #wait(write: QueuedWrite, waiting: Waiting): Promise<Why | undefined> {
-    const { deadline, signal } = waiting;
+  async #wait(write: QueuedWrite, waiting: Waiting): Promise<Why | typeof REPEATS | undefined> {
+    const { id, deadline, signal } = waiting;
     const { turn } = write.place;
     if (turn && (await this.#clock.within(deadline.leftMs / 2, turn, UNREFERENCED)) === TIMED_OUT) {
       if (signal?.aborted) return CANCELLED;
+      if (id !== undefined && (await this.#hasCommitted(id, waiting))) return REPEATS;
       this.#overtakeStalled(write);
       if ((await this.#clock.within(deadline.patienceMs(), turn, UNREFERENCED)) === TIMED_OUT)
         return late(write, waiting);
     }
+    return this.#awaitUnknown(write, waiting);
+  }
+
+  async #awaitUnknown(write: QueuedWrite, waiting: Waiting): Promise<Why | undefined> {
+    const { deadline, signal } = waiting;
     for (let tries = 1, earlier = this.#unknownBefore(write, waiting); earlier?.unknown;) {
       const { unknown } = earlier;
       unknown.lookUp ??= this.#isOver(unknown.txn).finally(() => (unknown.lookUp = undefined));
@@ -174,6 +184,11 @@ export class WriteQueue {
       preparing.isOvertaken = true;
       place.leave();
     }
+  }
+
+  async #hasCommitted(id: string, { deadline }: Waiting): Promise<boolean> {
+    const answer = await this.#clock.within(deadline.patienceMs(), this.#outcome(id)).catch(() => undefined);
+    return typeof answer === "object" && answer.outcome === "committed";
   }
 
   /** Whether a write with an unknown outcome can no longer overtake a later one. */

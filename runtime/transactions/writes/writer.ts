@@ -13,7 +13,6 @@ import { poll } from "../../async/polling.js";
 import type { Tally } from "../../diagnostics/transaction-counts.js";
 import { batchOf, outcomeInBatch } from "../../engines/batches/unknown-batches.js";
 import type { Engine } from "../../engines/engine.js";
-import { whileSending } from "../../engines/first-sends.js";
 import { withIdAdvice } from "../../engines/idempotency.js";
 import { checkOptions, checkTransaction } from "../../validation/transactions.js";
 import { ENTRY_BYTES, withinBudget, writesHiddenKey } from "../write-budget.js";
@@ -70,9 +69,9 @@ export class Writer {
   #underId(write: Write, queued?: QueuedWrite): Promise<Result> {
     const { id, header, isIdGenerated } = write;
     if (header) return this.keyed.write(header, write, (attempt) => this.#inTurn(attempt));
-    if (id === undefined) return this.#inTurn(write, queued);
-    const running = whileSending(id, () => this.#inTurn(write, queued));
-    return isIdGenerated || this.engine.capabilities.forgetsAborts ? running : running.then(withIdAdvice);
+    const running = this.#inTurn(write, queued);
+    const needsAdvice = id !== undefined && !isIdGenerated && !this.engine.capabilities.forgetsAborts;
+    return needsAdvice ? running.then(withIdAdvice) : running;
   }
 
   /** An unconditional write holds its place until it has ended. Any other write needs a place only while a batch concerns it. */

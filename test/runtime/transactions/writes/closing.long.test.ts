@@ -38,7 +38,7 @@ async function finishesEarlierCalls(t: Test, start: () => Promise<ReturningStore
   ]);
   const closing = app.close(GENEROUS);
   const later: Promise<unknown>[] = [
-    app.put("late", 1),
+    app.put("late", { transaction: 1 }),
     app.get("draft"),
     app.send("mails", "late"),
     app.files.write("late", "text"),
@@ -92,6 +92,21 @@ t.test("a call that outlasts the deadline of close fails, and has written nothin
   await t.rejects(running, { code: "closed" });
   await using again = await open({ data });
   t.equal((await again.get("late")).value, undefined);
+});
+
+t.test("close in an afterCommit callback waits for other calls, and not for its own", async (t) => {
+  const app = await open({ temporary: true, replicas: 1 });
+  const startedAt = performance.now();
+  let other: Promise<unknown> | undefined;
+  await app.transaction((t) => {
+    t.put("a", 1);
+    t.afterCommit(() => {
+      other = Promise.all([app.put("b", 1), app.put("b", 2)]);
+      return app.close(GENEROUS);
+    });
+  });
+  t.ok(performance.now() - startedAt < GENEROUS.deadlineMs);
+  t.match(await other, [{ outcome: "committed" }, { outcome: "committed" }]);
 });
 
 t.test("a handler can make calls while close waits for its job", async (t) => {

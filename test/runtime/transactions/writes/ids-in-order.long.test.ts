@@ -28,6 +28,18 @@ t.test("a write with an id whose turn does not come is not sent, and can be repe
   t.same([outcomesOf(await Promise.all([first, repetition])), (await app.get("slow")).value], [["committed"], 2]);
 });
 
+t.test("the repetition of a cancelled write does not block the writes in front of it", async (t) => {
+  await using app = await open({ temporary: true, replicas: 1 });
+  t.match(await app.put("d", 1, { id: "cancelled", signal: AbortSignal.abort() }), { outcome: "unknown" });
+  const both = ["d", "e"].map((key) => ({ op: "put", key, value: 2 }) as const);
+  const results = await Promise.all([
+    app.put("e", 1),
+    app.transact(both, { deadlineMs: 30_000 }),
+    app.put("d", 1, { id: "cancelled" }),
+  ]);
+  t.same(outcomesOf(results), ["committed"]);
+});
+
 t.test("too many operations are refused before any value is encoded", async (t) => {
   await using app = await open({ temporary: true, replicas: 1 });
   let reads = 0;

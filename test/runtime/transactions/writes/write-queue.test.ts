@@ -120,6 +120,18 @@ t.test("an overtaken upload queues again if the later write has aborted", async 
   t.equal(upload.state, "sent");
 });
 
+t.test("a write whose id has committed passes a stalled upload, and does not replace it", async (t) => {
+  const { call, advance, engine } = scene();
+  engine.outcome = "committed";
+  const [upload, repetition] = [call("a").stall(), call("a", { id: "earlier" }).ready()];
+  await advance(2500);
+  t.equal(repetition.state, "sent");
+  repetition.end();
+  upload.ready();
+  await advance();
+  t.same([upload.wasGivenUp, upload.state], [false, "sent"]);
+});
+
 t.test("a short deadline overtakes no young upload, and a copy never overtakes its source", async (t) => {
   const { call, advance } = scene();
   const [source, target] = [fileKey("source"), fileKey("target")];
