@@ -8,7 +8,7 @@ import { temporaryFolder } from "../storage/folder.js";
 import { t } from "../tap.js";
 import { installAt } from "./installed.js";
 
-const MAX_BYTES = 50_000_000;
+const MAX_BYTES = 15_000_000;
 /** Each file and folder is rounded up to blocks of this size, as on ext4, so the result does not depend on the file system. */
 const BLOCK_BYTES = 4096;
 
@@ -17,8 +17,10 @@ installAt(prefix);
 const project = join(prefix, "lib");
 const home = join(project, "node_modules", "ayes");
 
-t.test("the package and its dependencies take at most 50 MB", async (t) => {
-  const sizes = readdirSync(home, { recursive: true, encoding: "utf8" }).map((name) => {
+t.test("the files of Ayes itself take at most 15 MB", async (t) => {
+  const names = readdirSync(home, { recursive: true, encoding: "utf8" });
+  const own = names.filter((name) => !name.startsWith("node_modules"));
+  const sizes = own.map((name) => {
     const entry = lstatSync(join(home, name));
     return BLOCK_BYTES * (entry.isDirectory() ? 1 : Math.ceil(entry.size / BLOCK_BYTES));
   });
