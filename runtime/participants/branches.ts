@@ -17,6 +17,7 @@ import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
 import type { Coordinator } from "./coordinator.js";
 import { namedError, withTotalWait } from "./error-labels.js";
+import type { IsolationChoice, SqlBranches } from "./isolation-choice.js";
 import { keepAliveWhileStopped } from "./keep-alive.js";
 import { LastResource } from "./last-resource.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
@@ -36,6 +37,7 @@ const ISOLATIONS: readonly unknown[] = ["read uncommitted", "read committed", "r
 const OWN_TIMEOUT_MARGIN_MS = 400;
 
 type Begun = CustomBranch<unknown> | DecidingBranch<unknown>;
+/** `isolation` is the level that the function has named. */
 type Joined = { isolation: Isolation | undefined; begun: Promise<Begun> };
 
 /** The keys of a transaction, where they are rows in the participant `store`. */
@@ -52,6 +54,8 @@ export class Branches {
   isCrowdedOut = false;
   /** How long a branch may wait for a lock, if that is not the usual share of its deadline. */
   lockMs: number | undefined;
+  /** Has the level of a database that the function joins without naming one. */
+  levels: IsolationChoice | undefined;
   /** For each branch: when it has begun, and how long it had waited by then. */
   readonly #holds: { member: Member; since: number; waitedMs: number }[] = [];
   readonly #joined = new Map<string, Joined>();
@@ -144,7 +148,7 @@ export class Branches {
     if (isolation !== undefined && !ISOLATIONS.includes(isolation)) {
       throw new AyesError("invalid", `isolation must be one of ${ISOLATIONS.join(", ")}, not ${describe(isolation)}`);
     }
-    const joined = this.#joined.get(name) ?? this.#begin(name, isolation);
+    const joined = this.#joined.get(name) ?? this.#begin(name, isolation, isolation ?? this.levels?.levelIn(name));
     if (isolation !== undefined && joined.isolation !== isolation) {
       throw errors.joinedBefore(this.coordinator.labelOf(name), joined.isolation);
     }
@@ -208,6 +212,15 @@ export class Branches {
   /** The gates of the branches in databases. A custom participant has none. */
   get #gates(): Gate[] {
     return [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? [branch.gate] : []));
+  }
+
+  /** A database with a single writer is serializable at every level. */
+  get sqlBranches(): SqlBranches {
+    return [...this.#begun].flatMap(([name, branch]) => {
+      const isSingle = this.coordinator.known(name)?.decider?.keys?.isSingle;
+      const isOpen = !isSingle && this.#joined.get(name)?.isolation === undefined;
+      return branch instanceof AdapterBranch ? [{ name, branch, isOpen }] : [];
+    });
   }
 
   /** The statements that have no answer yet. */
@@ -318,12 +331,12 @@ export class Branches {
     });
   }
 
-  #begin(name: string, isolation: Isolation | undefined): Joined {
+  #begin(name: string, isolation: Isolation | undefined, level = isolation): Joined {
     const leftMs = this.#leftMs();
     // The branch times out a little before the function does, so that the error can name the participant.
     const spareMs = Math.min(200, leftMs / 4);
     const deadlineMs = Math.max(1, Math.floor(leftMs - spareMs));
-    const options = { deadlineMs, ...compact({ isolation, lockMs: this.lockMs }) };
+    const options = { deadlineMs, ...compact({ isolation: level, lockMs: this.lockMs }) };
     this.coordinator.begun(this.txn);
     const askedAt = performance.now();
     const begun = this.#open(name, options, deadlineMs + spareMs / 2).catch((error: unknown) => {

@@ -23,6 +23,7 @@ import { isFileOperation } from "../../validation/file-operations.js";
 import { checkKey } from "../../validation/keys.js";
 import type { Wanted } from "../read-set.js";
 import { CommitTurn } from "./commit-turn.js";
+import { type RowQueue, RowTurn } from "./row-turn.js";
 
 /** Turns in the program that has the cluster open pass on what a function has written, which need not be read then. */
 type OwnTurns = Pick<TurnService, "left" | "distrust" | "end">;
@@ -64,6 +65,7 @@ export class TurnTaking {
   #leaves: ReadResult | undefined;
   /** The key of which it has taken over what another function has left. */
   #found: string | undefined;
+  #rows: RowTurn | undefined;
   #failure: Failure;
   #hasLeft = false;
 
@@ -143,7 +145,7 @@ export class TurnTaking {
 
   /**
    * Waits until the function may run again: for its turn, or for this time if there is none to wait for. `keys` and `scans`
-   * are what it has read: its commit checks them.
+   * are what it has read: its commit checks them. `rows` names the queue for a conflict on rows.
    */
   async wait(
     why: Why,
@@ -151,10 +153,18 @@ export class TurnTaking {
     pause: number,
     patienceMs: number,
     scans: Wanted["scans"] = [],
+    rows?: RowQueue,
   ): Promise<void> {
     this.commit?.note(why);
     this.#ranges = rangesByName(scans);
     const [read, lost] = [[...keys, ...this.#ranges.keys()], this.#lostBy(why)];
+    // It has one kind of turn at a time, so that two functions cannot wait for each other.
+    if (rows && lost.length === 0) {
+      this.end();
+      this.#rows ??= new RowTurn(rows);
+      return this.#rows.take(pause, patienceMs);
+    }
+    this.#rows?.end();
     if (lost.length === 0) return void (await sleep(pause));
     if (this.#areLocal && !this.#lock) await sleep(pause);
     if (why !== this.#refusal) for (const key of lost) this.#hot.add(key);
@@ -197,6 +207,7 @@ export class TurnTaking {
   /** Ends it for good: also a turn that comes when nobody waits for it any more. */
   leave(): void {
     this.#hasLeft = true;
+    this.#rows?.end();
     this.end();
   }
 
