@@ -70,6 +70,18 @@ t.test("open", async (t) => {
   t.equal(await countAfter("ayes.open({ temporary: true, replicas: 1 })"), "3");
 });
 
+t.test("a put commits while process.nextTick is faked too, as Jest does by default", async (t) => {
+  const program = `const app = await (await import(process.argv[1])).open({ temporary: true, replicas: 1 });
+    const { nextTick } = process;
+    process.nextTick = () => {};
+    const { outcome } = await app.put("a", 1);
+    process.nextTick = nextTick;
+    console.log(outcome);
+    await app.close();`;
+  const words = ["--input-type=module", "-e", program, LIBRARY];
+  t.equal((await promisify(execFile)(process.execPath, words, { timeout: 60_000 })).stdout.trim(), "committed");
+});
+
 t.test("connect", async (t) => {
   const { url, close } = await inCluster();
   t.teardown(close);

@@ -18,6 +18,9 @@ import type { HotKeys } from "../../engines/hot-keys.js";
 import { refused, sizeOf, type Write } from "./write.js";
 import type { QueuedKeys } from "./write-queue.js";
 
+/** A test of the application may replace the function with one that never calls back. */
+const { nextTick } = process;
+
 /** The batches in progress. Further ones wait, and grow meanwhile. A batch that takes longer than `SLOT_MS` keeps no other waiting. */
 const SLOTS = 4;
 const SLOT_MS = 100;
@@ -115,7 +118,7 @@ export class Batches {
       const { sender, deadline } = write;
       batch = { writes: [], keys: [], sender, deadline, entriesLeft, sizeLeft: MAX_SIZE, result: deferred() };
       this.#open.set(sender, batch);
-      process.nextTick(this.#admit, batch);
+      nextTick(this.#admit, batch);
     }
     batch.entriesLeft -= entries;
     batch.sizeLeft -= size;
@@ -151,7 +154,7 @@ export class Batches {
     }
     // The writes of a failed batch are sent again first.
     if (hasCommitted) this.#release(batch);
-    else process.nextTick(() => this.#release(batch));
+    else nextTick(() => this.#release(batch));
     return hasCommitted;
   }
 
