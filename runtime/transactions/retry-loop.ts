@@ -83,9 +83,7 @@ export async function runFunction<T>(
       if (attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate || !("why" in ended)) break;
       expected = run.reads;
       stagings.endAttempt();
-      const rows = levels?.turnAfter(ended.why);
-      const waiting = turns.wait(ended.why, expected.keys, pause, patienceMs(turns.serviceMs), expected.scans, rows);
-      await unlessAborted(signal, waiting, () => undefined);
+      await unlessAborted(signal, run.awaitRetry(ended.why, expected, pause), () => undefined);
       if (run.isRetryPointless(attempts + 1)) break;
     }
   } finally {
@@ -306,6 +304,12 @@ class Run {
       turns.distrust();
       throw error;
     }
+  }
+
+  /** Waits until the function may run again. */
+  awaitRetry(why: Why, { keys, scans }: Wanted, pauseMs: number): Promise<void> {
+    const { turns, levels, patienceMs } = this.#shared;
+    return turns.wait(why, keys, pauseMs, patienceMs(turns.serviceMs), scans, levels?.turnAfter(why));
   }
 
   /** Runs the work for after the commit, if there is any. */

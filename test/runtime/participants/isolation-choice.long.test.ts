@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
 import { GENEROUS, withDefaults } from "../../fixture.js";
-import { type Handle, KINDS, type Kind, SKIP, type SqlServer, startSqlServer } from "../../servers/sql-servers.js";
+import { type Handle, KINDS, SKIP, type SqlServer, startSqlServer } from "../../servers/sql-servers.js";
 import { type Test, t } from "../../tap.js";
 
 const TABLES = `create table accounts (id integer primary key, balance integer);
@@ -85,7 +85,7 @@ async function seatsBesideOutsider(t: Test, server: SqlServer, lock: string, set
   return shop.seats();
 }
 
-function testKind(t: Test, kind: Kind, server: SqlServer) {
+function testFivePrograms(t: Test, server: SqlServer) {
   for (const opening of ["join", "open"] as const) {
     t.test(`${opening}: 64 callers that read and rewrite a row lose no update, and take turns`, async (t) => {
       const shop = await shopOn(t, server, opening);
@@ -124,7 +124,9 @@ function testKind(t: Test, kind: Kind, server: SqlServer) {
     await shop.run(debit, { isolation: "read committed" });
     t.same([await shop.balance(), shop.runs], [1091, 103]);
   });
+}
 
+function testOtherCalls(t: Test, server: SqlServer) {
   t.test("only the first call runs twice, also through a helper, with an id, or next to other functions", async (t) => {
     const shop = await shopOn(t, server);
     const runs: number[] = [];
@@ -156,7 +158,9 @@ function testKind(t: Test, kind: Kind, server: SqlServer) {
     await Promise.all(moves);
     t.equal((await app.get("total")).value, 2000);
   });
+}
 
+function testJobsAndAttempts(t: Test, server: SqlServer) {
   t.test("job.transaction and steps lose no update, and a job that only reads runs once", async (t) => {
     const shop = await shopOn(t, server);
     let done = 0;
@@ -185,9 +189,9 @@ function testKind(t: Test, kind: Kind, server: SqlServer) {
     await shop.app.transaction(async (t) => debit(await t.join("db")), { maxAttempts: 1 });
     t.equal(await shop.balance(), 990);
   });
+}
 
-  if (kind !== "PostgreSQL") return;
-
+function testHiddenLocks(t: Test, server: SqlServer) {
   t.test("advisory locks and the locks of stored functions still protect", async (t) => {
     const stored = (body: string) =>
       `create function guard() returns integer language plpgsql as $$ begin perform ${body}; return 1; end $$`;
@@ -203,4 +207,10 @@ function testKind(t: Test, kind: Kind, server: SqlServer) {
 }
 
 for (const kind of KINDS)
-  t.test(kind, { skip: SKIP[kind] }, async (t) => testKind(t, kind, await startSqlServer(t, kind)));
+  t.test(kind, { skip: SKIP[kind] }, async (t) => {
+    const server = await startSqlServer(t, kind);
+    testFivePrograms(t, server);
+    testOtherCalls(t, server);
+    testJobsAndAttempts(t, server);
+    if (kind === "PostgreSQL") testHiddenLocks(t, server);
+  });
