@@ -1,5 +1,6 @@
 /** A transaction that an ORM begins on what `t.join` returns is a savepoint. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClient } from "@prisma/client";
 import { type CustomParticipant, join, postgres } from "ayes";
@@ -14,7 +15,7 @@ import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { type Database, ORDERS, TIMEOUT_MS, usePostgres } from "../harness.js";
 
 /** Runs a statement in a nested transaction, and calls `then` before that transaction ends. */
-type Nest<Tx> = (db: Tx, statement: string, then: () => void) => Promise<unknown>;
+type Nest<Tx> = (db: Tx, statement: string, then: () => unknown) => Promise<unknown>;
 
 async function expectSavepoints<Tx>(database: Database, db: CustomParticipant<Tx>, nest: Nest<Tx>): Promise<void> {
   await using app = await join({ db });
@@ -32,6 +33,31 @@ async function expectSavepoints<Tx>(database: Database, db: CustomParticipant<Tx
     t.abort("outer failure");
   });
   await expect(aborted).rejects.toMatchObject({ code: "declined" });
+  const withPayment = (end: () => void) =>
+    app.transaction(async (t) => {
+      const tx = await t.join("db");
+      const answer = Promise.withResolvers<string>();
+      const pay = async () => t.put("receipt", await answer.promise);
+      const redeem = async () => {
+        t.put("coupon", "used");
+        answer.resolve("paid");
+        await answer.promise;
+        end();
+      };
+      await Promise.all([pay(), nest(tx, "select 1", redeem).catch(() => undefined)]);
+    });
+  await expect(withPayment(fail)).rejects.toThrow("in parallel");
+  await withPayment(() => undefined);
+  await app.transaction(async (t) => {
+    const tx = await t.join("db");
+    const reading = t.get("receipt");
+    const redeemLater = () =>
+      sleep(5)
+        .then(() => t.put("coupon", "undone"))
+        .then(fail);
+    await Promise.all([reading, nest(tx, insert("undone"), redeemLater).catch(() => undefined)]);
+  });
+  expect(await app.read(["receipt", "coupon"])).toMatchObject([{ value: "paid" }, { value: "used" }]);
   expect(await database.query("select id from orders")).toEqual([{ id: "kept" }]);
 }
 

@@ -77,7 +77,7 @@ function guardClient(client: object, gate: Gate, isEnding = () => false): void {
       gate.undoLog.noteSavepoint(String(Reflect.get(nested, "txid")).toLowerCase());
       return work(inner);
     };
-    const nested: object = Object(Reflect.apply(begin, client, [guarded, ...more]));
+    const nested: object = Object(gate.undoLog.enclose((last) => begin.call(client, last, ...more), guarded));
     const answered = gate.expectAnswer();
     call(nested, "once", "query-error", answered);
     return nested;

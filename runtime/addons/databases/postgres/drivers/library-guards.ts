@@ -24,10 +24,9 @@ export const guardDrizzle: Guard = (tx, gate) => {
   const relations = propertyAt(tx, "_", "relations");
   const models = [...(relations ? [relations] : []), ...(relations && !("schema" in tx) ? [] : [schema])];
   const handle: object = Reflect.construct(tx.constructor, [dialect, guarded, ...models, nestedIndex]);
-  if (showsSavepoints(tx)) return handle;
   const begin: (work: unknown, ...more: unknown[]) => unknown = Reflect.get(handle, "transaction");
-  const transaction = (work: (inner: object) => unknown, ...more: unknown[]): Promise<unknown> =>
-    gate.undoLog.nest(
+  const transaction = (work: (inner: object) => unknown, ...more: unknown[]): unknown =>
+    gate.undoLog[showsSavepoints(tx) ? "enclose" : "nest"](
       (nested) => begin.call(handle, nested, ...more),
       (inner) => work(guardDrizzle(inner, gate)),
     );
@@ -51,7 +50,17 @@ export const guardTypeorm: Guard = (manager, gate) => {
   Object.assign(runner, { broadcaster });
   Object.assign(guarded, { broadcaster, databaseConnection });
   const source = Reflect.get(manager, "dataSource") ?? Reflect.get(manager, "connection");
-  return Object.assign(guarded, { manager: call(source, "createEntityManager", guarded) }).manager;
+  const handle = call(source, "createEntityManager", guarded) as object;
+  const begin: (...given: unknown[]) => unknown = Reflect.get(handle, "transaction");
+  const transaction = (...given: unknown[]): unknown => {
+    const work = given.at(-1);
+    if (typeof work !== "function") return begin.apply(handle, given);
+    return gate.undoLog.enclose(
+      (last) => begin.apply(handle, given.with(-1, last)),
+      (inner) => work(inner),
+    );
+  };
+  return Object.assign(guarded, { manager: Object.assign(handle, { transaction }) }).manager;
 };
 
 /** Does nothing, but has Kysely make a new transaction object. */
