@@ -92,6 +92,7 @@ interface ReadingCollection<T> {
  * A typed view of the keys that share a prefix. With a schema, every value is validated when it is written and when it
  * is read, the schema's output is what gets stored, and a mismatch rejects with `invalid`. So does a write whose output
  * the schema would change or reject at the next read. Without a schema, the type is not checked at run time.
+ * `scan`, `watch` and `clear` leave out the collections whose names lie below this one, such as `users/ann/posts` in `users`.
  */
 export interface Collection<T, Input = T, Mode extends Aborts = "throw"> extends ReadingCollection<T> {
   /** Reads one entry. `value` is undefined if it does not exist. */

@@ -270,6 +270,7 @@ export type Reason =
   | "ended-early"
   | "lease-lost"
   | "too-many-reads"
+  | "two-deciders"
   | "statement-timeout"
   | "not-serializable";
 
@@ -315,4 +316,5 @@ export const HANDLING: Readonly<Record<Reason, Handling> & Partial<Record<ErrorC
   "not-serializable": { lasts: "seconds" },
   "lease-lost": {},
   "too-many-reads": {},
+  "two-deciders": {},
 };

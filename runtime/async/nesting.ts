@@ -5,6 +5,8 @@ import { AyesError } from "../api/errors.js";
 import { observeDomain, observeRejections } from "./rejections.js";
 
 const inside = new AsyncLocalStorage<Scope | undefined>();
+/** The public call that a transaction function is making, such as `app.get`. */
+const calls = new AsyncLocalStorage<string>();
 const running = new Set<Scope>();
 /** The scopes that watch their unhandled rejections. They share one observation of the process. */
 const watching = new Set<Scope>();
@@ -61,15 +63,26 @@ export function isInside(): boolean {
   return currentScope()?.hasReturned === false;
 }
 
-/** Runs work of Ayes that has its own transactions, although a transaction function may have started it. */
+/** Runs work that has its own transactions, although a transaction function may have started it. */
 export function outsideScope<T>(work: () => T): T {
-  return currentScope() ? inside.run(undefined, work) : work();
+  return currentScope() ? inside.run(undefined, () => calls.exit(work)) : work();
 }
+
+/** Runs a public call. Inside a transaction function, its errors can then name it. */
+export function asCall<T>(name: string, work: () => T): T {
+  return isInside() ? calls.run(name, work) : work();
+}
+
+export function currentCall(): string | undefined {
+  return calls.getStore();
+}
+
+/** The advice for a call that a transaction function may not make. */
+export const WAY_OUT =
+  "use the function's argument `t`, or make the call in t.afterCommit(). If the call is no part of the transaction, wrap it in app.outside(() => ...)";
 
 export function requireOutside(): void {
   if (!isInside()) return;
-  throw new AyesError(
-    "invalid",
-    "transactions cannot be nested. Inside a transaction function, use the methods of its argument `t`, or make the call in t.afterCommit()",
-  );
+  const detail = `transactions cannot be nested, and ${currentCall() ?? "transaction"}() was called inside a transaction function. It has written nothing`;
+  throw new AyesError("invalid", detail, { next: WAY_OUT });
 }

@@ -175,8 +175,8 @@ export class Branches {
     const cause =
       this.#gates.length > 1
         ? "only one of the transaction's databases has rolled back"
-        : "was rolled back, and other calls of `t` ran in parallel";
-    const detail = `keys, files, jobs or t.afterCommit() were used during a savepoint, which ${cause}. Nothing was written`;
+        : "was rolled back, and other code of the function ran in parallel";
+    const detail = `keys, files, jobs, rows or t.afterCommit() were used during a savepoint, which ${cause}. Nothing was written`;
     throw new AyesError("invalid", detail, { next: "make the call after the nested transaction has ended" });
   }
 
@@ -226,6 +226,11 @@ export class Branches {
   /** The statements that have no answer yet. */
   get pending(): Promise<unknown>[] {
     return this.#isOver ? [] : this.#gates.flatMap((gate) => gate.pending);
+  }
+
+  /** Whether a cursor or a stream occupies a connection, so that another statement would wait for its reader. */
+  get isStreaming(): boolean {
+    return this.#gates.some(({ streams }) => streams.ending !== undefined);
   }
 
   get uses(): number {

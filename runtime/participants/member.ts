@@ -1,6 +1,6 @@
 /** The stores of a program, and what each does in transactions: one that can promise promises, any other one decides. */
 
-import { AyesError, asAyesError, sentences } from "../api/errors.js";
+import { AyesError, asAyesError, because, sentences } from "../api/errors.js";
 import type { Log, LogEntry } from "../api/log.js";
 import type { CustomParticipant, Decider, Finding, Stores } from "../api/participants.js";
 import { Admission } from "../async/admission.js";
@@ -211,5 +211,5 @@ export function eitherOf(one: Member, other: Member): AyesError {
     "write to one database, and send a job that writes to the other. A read of keys also uses their database";
   const next = able ? `for ${able.label}, ${able.remedy}. Alternatively, ${asJob}` : asJob;
   const detail = `${one.label} and ${other.label} cannot be used in the same transaction, because neither uses prepared transactions and only one database can decide`;
-  return new AyesError("invalid", detail, { next });
+  return new AyesError("invalid", detail, { next, ...because("two-deciders") });
 }

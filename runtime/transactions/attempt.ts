@@ -7,8 +7,8 @@
 import { isHiddenKey, isWithin } from "../../actors/data/key-order.js";
 import { JobDraft } from "../addons/jobs/job-draft.js";
 import type { AnyCollection, CollectionName, Schema } from "../api/collections.js";
-import { AyesError, asAyesError, because, reasonOf, type Why } from "../api/errors.js";
-import type { TransactionFiles } from "../api/files.js";
+import { AyesError, asAyesError, because, reasonOf, sentences, type Why } from "../api/errors.js";
+import type { FileTraffic, TransactionFiles } from "../api/files.js";
 import type { TransactionFolder } from "../api/folders.js";
 import type { SendOptions } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
@@ -27,13 +27,17 @@ import type {
 } from "../api/reads.js";
 import type { Transaction } from "../api/transactions.js";
 import { facadeOf, handled } from "../async/handled-promises.js";
+import { currentCall } from "../async/nesting.js";
+import { markedCollection } from "../encoding/hidden-keys.js";
 import { shownKey, shownSubject } from "../encoding/user-keys.js";
 import { copyOf } from "../encoding/values.js";
-import { flawOf } from "../engines/retries.js";
+import { flawOf, isAbout } from "../engines/retries.js";
+import type { Branches } from "../participants/branches.js";
 import { refusing } from "../participants/sql-branch/statement-gate.js";
 import { copying, copyOfArgument } from "../support/copied-arguments.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
+import { isInstance } from "../support/thrown-values.js";
 import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkKey } from "../validation/keys.js";
 import { requireOptions, requireRecord } from "../validation/options.js";
@@ -45,6 +49,8 @@ import { DraftCollection } from "./collections.js";
 import { Enlisted } from "./enlisted.js";
 import type { Stagings } from "./files/stagings.js";
 import { AttemptFiles, type Rows } from "./files/transaction-files.js";
+import type { NestedCollections } from "./nested-collections.js";
+import { outerReadAdvice } from "./outer-calls.js";
 import { isOver, PendingCalls, returnedBefore } from "./pending-calls.js";
 import { checkOfKey, checkOfPage, NOTHING, Reads, readsTooMuch, takeBatch, together, type Wanted } from "./read-set.js";
 import { entriesInGrowingPages, keyPageOf, pageOf } from "./scans.js";
@@ -78,6 +84,8 @@ export class Attempt implements Transaction {
   readonly #afterCommit = new AfterCommit();
   readonly #calls = new PendingCalls((isPending) => this.#enlisted.branches?.refuseRollback(isPending));
   #isOver = false;
+  /** The prompt has none, because it has no collections. */
+  nested: NestedCollections | undefined;
 
   constructor(
     look: Look,
@@ -146,7 +154,7 @@ export class Attempt implements Transaction {
 
   collection<T, Input = T>(about: CollectionName | AnyCollection<T, Input>, schema?: Schema<Input, T>) {
     this.#requireOpen();
-    return DraftCollection.of(this, this.#calls, about, schema);
+    return DraftCollection.of(this, this.#calls, this.nested, about, schema);
   }
 
   folder(name: string): TransactionFolder {
@@ -276,23 +284,71 @@ export class Attempt implements Transaction {
   }
 
   /** Makes a read through the store part of this attempt. It sees only committed data, so it must not cover the attempt's own writes. */
-  async readOuter(query: SnapshotQuery, read: () => Promise<Snapshot>): Promise<Snapshot> {
+  async readOuter(query: SnapshotQuery, read: (branches?: Branches) => Promise<Snapshot>): Promise<Snapshot> {
     const { keys, ranges } = checkSnapshot(query);
-    if (ranges.length === 0 && keys.every(isHiddenKey)) return read();
+    if (ranges.length === 0 && keys.every(isHiddenKey))
+      return keys.some(markedCollection) ? this.#readOnConnection(read) : read();
+    const call = currentCall() ?? "scanAll";
     const written = ranges.length > 0 ? this.#draft.keys() : [];
-    refuseWritten(keys.find((key) => this.#draft.writes(key)));
-    const snapshot = await read();
+    refuseWritten(
+      call,
+      keys.find((key) => this.#draft.writes(key)),
+    );
+    const snapshot = await this.#readOnConnection(read);
     if (this.#isOver) return snapshot;
     for (const [index, key] of keys.entries())
-      this.#reads.takeOuter({ keys: [key], scans: [] }, copyOf(checkOfKey(snapshot.entries[index] as ReadResult)));
+      this.#reads.takeOuter(
+        { keys: [key], scans: [] },
+        copyOf(checkOfKey(snapshot.entries[index] as ReadResult)),
+        call,
+      );
     for (const [index, asked] of ranges.entries()) {
       if (isHiddenKey(asked.range.start ?? "")) continue;
       const page = snapshot.pages[index] as ScanPage;
       const covered = checkRange(page.range);
-      refuseWritten(written.find((key) => isWithin(key, covered)));
-      this.#reads.takeOuter({ keys: [], scans: [scanOf(asked)] }, copyOf(checkOfPage(page)));
+      refuseWritten(
+        call,
+        written.find((key) => isWithin(key, covered)),
+      );
+      this.#reads.takeOuter({ keys: [], scans: [scanOf(asked)] }, copyOf(checkOfPage(page)), call);
     }
     return snapshot;
+  }
+
+  /** The pool serves the read only if the function's connection cannot: behind an open cursor, after a failed statement, or after the end. */
+  async #readOnConnection(read: (branches?: Branches) => Promise<Snapshot>): Promise<Snapshot> {
+    const { branches } = this.#enlisted;
+    if (!branches?.isOpen || branches.isStreaming) return read();
+    try {
+      return await this.#calls.track(read(branches));
+    } catch (error) {
+      const flaw = this.#isOver ? undefined : flawOf(error);
+      if (!flaw) return read();
+      this.#flaw ??= flaw;
+      throw error;
+    }
+  }
+
+  /** The downloads of a read through the store, if they can use the function's connection. */
+  get outerTraffic(): Promise<FileTraffic> | undefined {
+    const { branches } = this.#enlisted;
+    return branches?.isOpen && !branches.isStreaming ? this.#stagings.traffic() : undefined;
+  }
+
+  /** Adds to the reason of a failure which read through the store has caused it, if one has. */
+  blame(why: Why): Why {
+    const outer = [...this.#reads.outer.values()];
+    const usesKeysOtherwise = !this.onlyReads || this.#reads.size > outer.length;
+    const isOfAll = reasonOf(why) === "too-many-reads" || (reasonOf(why) === "two-deciders" && !usesKeysOtherwise);
+    const cause = outer.findLast(({ check }) => isOfAll || isAbout(check, why));
+    return cause ? { ...why, next: sentences(outerReadAdvice(cause.call), why.next) } : why;
+  }
+
+  /** Like `blame`, for the refusals that are thrown. */
+  blameThrown(error: unknown): unknown {
+    if (!isInstance(error, AyesError) || error.kind !== "request" || !reasonOf(error.why)) return error;
+    const why = this.blame(error.why);
+    return why === error.why ? error : new AyesError(why.code, why.detail, why);
   }
 
   get hasOuterReads(): boolean {
@@ -455,10 +511,12 @@ export class Attempt implements Transaction {
   }
 }
 
-function refuseWritten(key: string | undefined): void {
+function refuseWritten(call: string, key: string | undefined): void {
   if (key === undefined) return;
-  const detail = "a read through the store would miss what this transaction function has written";
-  throw new AyesError("invalid", detail, { ...shownSubject(key), next: "read through the function's argument `t`" });
+  const detail = `${call}() would miss what this transaction function has written`;
+  const next =
+    "read through the function's argument `t`. To read the committed data, wrap the call in app.outside(() => ...)";
+  throw new AyesError("invalid", detail, { ...shownSubject(key), next });
 }
 
 const OWN = { replica: "", read: "linearizable", waited: false } as const;

@@ -24,23 +24,23 @@ export type Clearing = {
 };
 type Writing = Pick<Transaction, "keys" | "del">;
 type Part = ScanQuery & { limit: number };
-/** Whether a key of the range is one to delete: longer keys than its own may stand within a collection. */
-type Choice = (key: Key) => boolean;
+/** Selects the keys to delete, because the range of a collection also has the keys of the collections below it. */
+type Choice = (keys: Key[]) => Key[] | Promise<Key[]>;
 
-const EVERY_KEY: Choice = () => true;
+const EVERY_KEY: Choice = (keys) => keys;
 
 export async function clearIn(
   t: Writing,
   query: ClearQuery,
   options: unknown,
-  isMeant: Choice = EVERY_KEY,
+  choose: Choice = EVERY_KEY,
 ): Promise<number> {
   requireOptions("t.clear", options, {});
   const range = checkClear(query);
   let deleted = 0;
   const most = range.limit ?? Number.POSITIVE_INFINITY;
   for (let rest: ScanQuery | undefined = range; rest && deleted < most;) {
-    const page = await clearPage(t, { ...rest, limit: Math.min(LIMITS.pageEntries, most - deleted) }, isMeant);
+    const page = await clearPage(t, { ...rest, limit: Math.min(LIMITS.pageEntries, most - deleted) }, choose);
     deleted += page.deleted;
     rest = page.next;
   }
@@ -52,7 +52,7 @@ export async function clear(
   { run, awaitEarlier }: Clearing,
   query: ClearQuery,
   options?: ClearOptions,
-  isMeant: Choice = EVERY_KEY,
+  choose: Choice = EVERY_KEY,
 ): Promise<FunctionResult<number>> {
   requireRecord("clear", options);
   if ((options as FunctionOptions | undefined)?.id !== undefined) {
@@ -68,7 +68,7 @@ export async function clear(
   const most = range.limit ?? Number.POSITIVE_INFINITY;
   for (let rest: ScanQuery = { ...range, limit: LIMITS.lightOperations }; ;) {
     const part = { ...rest, limit: Math.min(rest.limit ?? 1, most - deleted) };
-    const ended = await clearPart(part, (page) => run((t) => clearPage(t, page, isMeant), options)).catch(
+    const ended = await clearPart(part, (page) => run((t) => clearPage(t, page, choose), options)).catch(
       (error: unknown) => {
         throw deleted > 0 ? stopped(deleted, asAyesError(error).why) : error;
       },
@@ -98,10 +98,10 @@ async function clearPart<Ended>(part: Part, run: (part: Part) => Promise<Ended>)
 async function clearPage(
   t: Writing,
   query: ScanQuery,
-  isMeant: Choice,
+  choose: Choice,
 ): Promise<Pick<KeyPage, "next"> & { deleted: number }> {
   const { keys, next } = await t.keys(query);
-  const meant = keys.filter(isMeant);
+  const meant = await choose(keys);
   for (const key of meant) t.del(key);
   return { deleted: meant.length, ...(next && { next }) };
 }

@@ -6,7 +6,6 @@ import { sameValue } from "../../actors/data/value.js";
 import type { Value as CoreValue } from "../../actors/transaction.js";
 import {
   COLLECTION_QUERY_RULES,
-  type CollectionEntry,
   type CollectionEvent,
   type CollectionId,
   type CollectionPage,
@@ -17,7 +16,7 @@ import {
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES } from "../api/limits.js";
 import type { Key } from "../api/operations.js";
-import type { Entry, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
+import type { ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
 import type { WatchEvent } from "../api/watches.js";
 import { handled } from "../async/handled-promises.js";
 import { copyOf, decodeValue, encodeValue } from "../encoding/values.js";
@@ -27,12 +26,16 @@ import { checkKey } from "../validation/keys.js";
 import { requireOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
-import { withHiddenFields } from "./hidden-fields.js";
+import { differences, HiddenFields } from "./hidden-fields.js";
 
 /** The key after all that begin with `name/`. */
 const AFTER_SLASH = "0";
 
+type Fault = "reject" | "change" | undefined;
 export type Change<T, Input> = (value: T | undefined) => Input | Promise<Input>;
+
+/** Resolves with the keys that belong to a collection with a longer name. */
+export type FindNested = (keys: readonly Key[]) => Promise<ReadonlySet<Key>>;
 
 /** Where the values of a collection stand, and what they must be. */
 export class Layout<T, Input> {
@@ -71,7 +74,11 @@ export class Layout<T, Input> {
     return typeof id === "boolean" ? undefined : id;
   }
 
-  readonly has = (key: Key): boolean => this.idOf(key) !== undefined;
+  /** The items that belong to this collection, and not to one below it. */
+  async own<Item>(items: readonly Item[], keyOf: (item: Item) => Key, findNested: FindNested): Promise<Item[]> {
+    const nested = await findNested(items.map(keyOf));
+    return items.filter((item) => this.idOf(keyOf(item)) !== undefined && !nested.has(keyOf(item)));
+  }
 
   /** No query leaves the collection, so one that comes from a client can be passed on. */
   range({ start, end, after, limit, reverse }: CollectionQuery): ScanQuery {
@@ -106,35 +113,50 @@ export class Layout<T, Input> {
 
   /** Like `fit`, for a value that will be written. It returns a promise only if the schema is asynchronous. */
   fitSoon(value: unknown, key: Key): { value: T } | Promise<T> {
-    const answer = this.#schema?.["~standard"].validate(value);
-    if (!answer || !("then" in answer)) return this.#requireStable(this.#accept(answer, value, key), key);
-    return handled(this.#fitLater(answer, value, key).then((output) => settled(this.#requireStable(output, key))));
+    const schema = this.#schema?.["~standard"];
+    if (!schema) return { value: value as T };
+    const original = encodedIfValid(value);
+    const answer = schema.validate(value);
+    const requireStable = (output: T) =>
+      this.#requireStable(output, () => (original === undefined ? value : decodeValue(original)), key);
+    if (!("then" in answer)) return requireStable(this.#accept(answer, value, key));
+    return handled(this.#fitLater(answer, value, key).then((output) => settled(requireStable(output))));
   }
 
   /** Every read validates the stored value again, so the schema must accept its own output and leave it as it is. */
-  #requireStable(output: T, key: Key): { value: T } | Promise<T> {
-    const schema = this.#schema?.["~standard"];
-    const stored = schema && encodedIfValid(output);
+  #requireStable(output: T, input: () => unknown, key: Key): { value: T } | Promise<T> {
+    const stored = encodedIfValid(output);
     // The write itself refuses a value that cannot be stored.
-    if (!schema || stored === undefined) return { value: output };
-    const check = (answer: SchemaAnswer<T>): void => {
-      if (readsAs(answer, stored)) return;
-      const fault = answer.issues ? "reject" : "change";
+    if (stored === undefined) return { value: output };
+    const check = (fault: Fault): void => {
+      if (!fault) return;
       const detail = `the schema would ${fault} its own output at the next read of ${JSON.stringify(key)}. The value was not written`;
       throw new AyesError("invalid", detail, {
         next: "convert the value before you write it, and give the collection a schema of the stored form",
       });
     };
-    const answer = schema.validate(decodeValue(stored));
+    const fault = this.#faultOfRead(decodeValue(stored), stored, input);
     // The output can share parts with the caller's value, which may change during the wait.
-    if ("then" in answer)
-      return handled(
-        Promise.resolve(answer)
-          .then(check)
-          .then(() => decodeValue(stored) as T),
-      );
-    check(answer);
+    if (fault instanceof Promise) return handled(fault.then(check).then(() => decodeValue(stored) as T));
+    check(fault);
     return { value: output };
+  }
+
+  /**
+   * How the schema's output for `value` differs from `expected`, which is its earlier output for `input`. A difference does not count if
+   * `input` now gives it too. It then comes from a clock or a random number, and the result would depend on when the clock ticks.
+   */
+  #faultOfRead(value: unknown, expected: CoreValue, input: () => unknown): Fault | Promise<Fault> {
+    const validate = (given: unknown) => (this.#schema as Schema<Input, T>)["~standard"].validate(given);
+    return whenAnswered(validate(value), (answer): Fault | Promise<Fault> => {
+      if (answer.issues) return "reject";
+      const changed = changedPaths(answer.value, expected);
+      if (changed.length === 0) return undefined;
+      return whenAnswered(validate(input()), (again): Fault => {
+        const volatile = again.issues ? [] : changedPaths(again.value, expected);
+        return changed.every((path) => volatile.some((other) => path.startsWith(other))) ? undefined : "change";
+      });
+    });
   }
 
   /**
@@ -144,12 +166,13 @@ export class Layout<T, Input> {
   async update(read: ReadResult, change: Change<T, Input>): Promise<{ changed: T; written: unknown }> {
     const stored = this.#schema && copyOf(read.value);
     const { value } = await this.read(read);
-    const seen = this.#schema && copyOf(value);
-    const changed = await settled(this.fitSoon(await change(value), read.key));
-    const merged = withHiddenFields(changed, seen, stored);
+    const [seen, hidden] = [this.#schema && copyOf(value), new HiddenFields()];
+    const given = hidden.untagged(await change(this.#schema ? (hidden.tagged(value, stored) as T) : value));
+    const changed = await settled(this.fitSoon(given, read.key));
+    const merged = this.#schema ? hidden.restore(changed, given, { seen, stored }) : changed;
     const plain = merged === changed ? undefined : encodedIfValid(changed);
-    const answer = plain && (await this.#schema?.["~standard"].validate(copyOf(merged)));
-    return { changed, written: answer && readsAs(answer, plain) ? merged : changed };
+    const isKept = plain && !(await this.#faultOfRead(copyOf(merged), plain, () => decodeValue(plain)));
+    return { changed, written: isKept ? merged : changed };
   }
 
   /** If the caller has changed the value meanwhile, the answer may contain that change. The original value is then validated again. */
@@ -184,6 +207,7 @@ export class Layout<T, Input> {
   /** The first page of a query that has entries. A page of longer keys, which are of other collections, has none. */
   async page(
     query: CollectionQuery,
+    findNested: FindNested,
     scan: (range: ScanQuery) => Promise<ScanPage>,
     following: (range: ScanQuery, page: ScanPage) => ScanQuery = (_range, { next }) => next as ScanQuery,
   ): Promise<CollectionPage<T>> {
@@ -191,35 +215,36 @@ export class Layout<T, Input> {
     const { limit = DEFAULT_ENTRIES } = query ?? requireObject(query, "the query");
     let range = this.range(query);
     let page = await scan(range);
-    while (page.next && !page.entries.some(({ key }) => this.has(key))) {
+    let own = await this.own(page.entries, keyIn, findNested);
+    while (page.next && own.length === 0) {
       range = following(range, page);
       page = await scan(range);
+      own = await this.own(page.entries, keyIn, findNested);
     }
     const { next, ...about } = page;
-    const own = page.entries.filter(({ key }) => this.has(key));
-    const entries = await this.#entries(own.slice(0, limit));
+    const entries = await Promise.all(own.slice(0, limit).map((entry) => this.#shown(entry)));
     const last = next || own.length > limit ? entries.at(-1) : undefined;
     return { ...about, entries, ...(last && { next: { ...query, after: last.id } }) };
   }
 
-  #entries(entries: readonly Entry[]): Promise<CollectionEntry<T>[]> {
-    const fitting = entries.flatMap(({ key, ...entry }) => {
-      const id = this.idOf(key);
-      return id === undefined ? [] : [this.fit(entry.value, key).then((value) => ({ ...entry, id, key, value }))];
-    });
-    return Promise.all(fitting);
+  /** Adds the id to an entry or a change of this collection, and validates its value. */
+  async #shown<Item extends { key: Key; value: unknown }>(
+    item: Item,
+  ): Promise<Omit<Item, "value"> & { id: CollectionId; value: T }> {
+    const value = item.value === undefined ? (undefined as T) : await this.fit(item.value, item.key);
+    return { ...item, id: this.idOf(item.key) as CollectionId, value };
   }
 
-  async event({ changes, ...event }: WatchEvent): Promise<CollectionEvent<T>> {
-    const fitting = changes.flatMap(({ key, value }) => {
-      const id = this.idOf(key);
-      if (id === undefined) return [];
-      return [
-        Promise.resolve(value === undefined ? undefined : this.fit(value, key)).then((value) => ({ id, key, value })),
-      ];
-    });
-    return { ...event, changes: await Promise.all(fitting) };
+  /** Resolves with undefined if the commit has changed only other collections. */
+  async event({ changes, ...event }: WatchEvent, findNested: FindNested): Promise<CollectionEvent<T> | undefined> {
+    const own = await this.own(changes, keyIn, findNested);
+    if (own.length === 0) return undefined;
+    return { ...event, changes: await Promise.all(own.map(({ key, value }) => this.#shown({ key, value }))) };
   }
+}
+
+function keyIn({ key }: { key: Key }): Key {
+  return key;
 }
 
 function numericBound(name: string, bound: CollectionId): AyesError {
@@ -238,7 +263,16 @@ export function encodedIfValid(value: unknown): CoreValue | undefined {
   return tryOr(undefined, () => encodeValue(value));
 }
 
-function readsAs(answer: SchemaAnswer<unknown>, expected: CoreValue): boolean {
-  const read = answer.issues ? undefined : encodedIfValid(answer.value);
-  return read !== undefined && sameValue(read, expected);
+function whenAnswered<T, Next>(
+  answer: SchemaAnswer<T> | PromiseLike<SchemaAnswer<T>>,
+  next: (answer: SchemaAnswer<T>) => Next | Promise<Next>,
+): Next | Promise<Next> {
+  return "then" in answer ? Promise.resolve(answer).then(next) : next(answer);
+}
+
+/** The paths at which a value would be stored differently. */
+function changedPaths(value: unknown, expected: CoreValue): string[] {
+  const stored = encodedIfValid(value);
+  if (stored === undefined) return [""];
+  return sameValue(stored, expected) ? [] : differences(decodeValue(stored), decodeValue(expected));
 }

@@ -1,5 +1,6 @@
 /** Collections: ids in place of keys, and values of one type, which a schema can check. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ReturningCluster } from "../api/cluster/cluster.js";
 import type {
   AnyCollection,
@@ -14,23 +15,31 @@ import type {
   Schema,
   TransactionCollection,
 } from "../api/collections.js";
+import { AyesError, asAyesError, isTransient, type Why } from "../api/errors.js";
 import type { DelOptions, Expiry, InitialExpiry, Key, PutOptions, Result, Value } from "../api/operations.js";
 import type { ReadOptions, ReadResult } from "../api/reads.js";
 import type { ClearOptions, FunctionOptions, FunctionResult, Transaction } from "../api/transactions.js";
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
-import { facadeOf } from "../async/handled-promises.js";
+import { facadeOf, handled } from "../async/handled-promises.js";
+import { outsideScope } from "../async/nesting.js";
+import { newId } from "../encoding/ids.js";
+import { decodeValue, encodeValue } from "../encoding/values.js";
 import { copyOfArgument } from "../support/copied-arguments.js";
 import { compact } from "../support/defined-properties.js";
 import { withCheckedCalls } from "../validation/call-forms.js";
 import { checkCollectionClear } from "../validation/deletions.js";
 import { requireOptions } from "../validation/options.js";
 import { type Clearing, clear, clearIn } from "./clear.js";
-import { type Change, encodedIfValid, Layout } from "./collection-layout.js";
+import { type Change, encodedIfValid, type FindNested, Layout } from "./collection-layout.js";
+import type { NestedCollections } from "./nested-collections.js";
 import { PendingCalls } from "./pending-calls.js";
 import { entriesOf, widerScan } from "./scans.js";
 import { isBudgetUsedUp, withinBudget } from "./write-budget.js";
 import { putUpdated } from "./write-set.js";
 import { refusedForMemory } from "./writes/write.js";
+
+/** The backoff of a watch that cannot read the marks of nested collections. */
+const WATCH_BACKOFF_MS = 250;
 
 /** Calls of the cluster that a collection uses. */
 type Ground = Pick<ReturningCluster, "get" | "put" | "del" | "scan" | "watch">;
@@ -46,6 +55,7 @@ export type CollectionWrites = {
     options?: FunctionOptions & InitialExpiry,
   ): Promise<FunctionResult<T>>;
   clearing: Clearing;
+  nested: NestedCollections;
 };
 
 /** A collection of a cluster, whose calls answer or throw as those of the cluster do. */
@@ -72,17 +82,45 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input, "re
     const key = this.key(id);
     if (isBudgetUsedUp()) return refusedForMemory(options);
     const fitting = this.layout.fitSoon(value, key);
-    if (!(fitting instanceof Promise)) return this.#ground.put(key, fitting.value as Value, options);
+    const mark = this.#writes.nested.missingMark(this.layout.prefix);
+    if (!mark && !(fitting instanceof Promise)) return this.#ground.put(key, fitting.value as Value, options);
     // The value is copied before its validation, and again after it.
     const size = 2 * (encodedIfValid(value)?.length ?? 0);
-    const put = (): Promise<Result> => this.#writes.putLater(key, fitting as Promise<Value>, options);
+    const put = (): Promise<Result> =>
+      mark
+        ? this.#putMarked(mark, key, fitting, options)
+        : this.#writes.putLater(key, fitting as Promise<Value>, options);
     return withinBudget(size, put) ?? refusedForMemory(options);
+  }
+
+  /** The mark is a write of its own, so that a repetition of the put under its `id` has the same operations. */
+  async #putMarked(mark: string, key: Key, fitting: { value: T } | Promise<T>, options?: PutOptions): Promise<Result> {
+    const valid = fitting instanceof Promise ? fitting : decodeValue(encodeValue(fitting.value));
+    const { id, deadlineMs, signal } = options ?? {};
+    let failure: Why | undefined;
+    const marking = async (): Promise<Value> => {
+      const value = await valid;
+      const result = await this.#ground.put(mark, true, compact({ deadlineMs, signal }));
+      if (result.outcome === "committed") this.#writes.nested.noteStored(mark);
+      else failure = result.why;
+      if (failure) throw new AyesError(failure.code);
+      return value as Value;
+    };
+    return this.#writes.putLater(key, handled(marking()), options).catch((error: unknown) => {
+      if (!failure) throw error;
+      // An earlier call with this id may have committed.
+      return { outcome: id === undefined ? "aborted" : "unknown", txn: id ?? newId(), why: failure };
+    });
+  }
+
+  #findNested(options?: ReadOptions): FindNested {
+    return (keys) => this.#writes.nested.among(this.layout.prefix, keys, options);
   }
 
   async update(id: CollectionId, change: Change<T, Input>, options?: FunctionOptions & InitialExpiry) {
     return this.#writes.update(
       this.key(id),
-      (t, ttlMs) => new DraftCollection(t, this.layout).update(id, change, compact({ ttlMs })),
+      (t, ttlMs) => new DraftCollection(t, this.layout, this.#writes.nested).update(id, change, compact({ ttlMs })),
       options,
     );
   }
@@ -93,11 +131,12 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input, "re
 
   async clear(query: CollectionQuery = {}, options?: ClearOptions) {
     const { layout } = this;
-    return clear(this.#writes.clearing, layout.range(checkCollectionClear(query)), options, layout.has);
+    const own = (keys: Key[]): Promise<Key[]> => layout.own(keys, (key) => key, this.#findNested());
+    return clear(this.#writes.clearing, layout.range(checkCollectionClear(query)), options, own);
   }
 
   async scan(query: CollectionQuery = {}, options?: ReadOptions): Promise<CollectionPage<T>> {
-    return this.layout.page(query, (range) => this.#ground.scan(range, options), widerScan);
+    return this.layout.page(query, this.#findNested(options), (range) => this.#ground.scan(range, options), widerScan);
   }
 
   scanAll(query?: CollectionQuery, options?: ReadOptions): AsyncIterable<CollectionEntry<T>> {
@@ -107,29 +146,52 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input, "re
   watch(options?: Omit<WatchOptions, "prefix">): CollectionWatch<T> {
     requireOptions("collection.watch", options, { since: "checked", replica: "checked", onInterruption: "checked" });
     const watch = this.#ground.watch({ ...options, prefix: this.layout.prefix });
+    let isStopped = false;
+    // Like the watch itself, this read outlasts an outage.
+    const findNested: FindNested = async (keys) => {
+      while (!isStopped) {
+        try {
+          return await outsideScope(() => this.#findNested()(keys));
+        } catch (error) {
+          if (!isTransient(asAyesError(error).why, "minutes")) throw error;
+          await sleep(WATCH_BACKOFF_MS);
+        }
+      }
+      return new Set(keys);
+    };
     const shown = async (step: Promise<IteratorResult<WatchEvent>>): Promise<IteratorResult<CollectionEvent<T>>> => {
-      const { done, value } = await step;
-      return done ? { done, value } : { done: false, value: await this.layout.event(value) };
+      for (let { done, value } = await step; ; { done, value } = await watch.next()) {
+        if (done) return { done, value };
+        const event = await this.layout.event(value, findNested);
+        if (event) return { done: false, value: event };
+      }
     };
     const events: CollectionWatch<T> = {
       started: watch.started,
       next: () => shown(watch.next()),
-      return: () => shown(watch.return()),
+      return: () => {
+        isStopped = true;
+        return shown(watch.return());
+      },
       [Symbol.asyncIterator]: () => events,
     };
     return events;
   }
 }
 
-type Writing = Pick<Transaction, "get" | "put" | "del" | "scan" | "keys">;
+type Writing = Pick<Transaction, "get" | "put" | "del" | "scan" | "keys" | "afterCommit">;
 
 /** A collection in a transaction function. */
 export class DraftCollection<T, Input = T> implements TransactionCollection<T, Input> {
   readonly #t: Writing;
   readonly #layout: Layout<T, Input>;
+  readonly #nested: NestedCollections | undefined;
   readonly #calls: PendingCalls;
+  readonly #findNested: FindNested = async (keys) =>
+    (await this.#nested?.among(this.#layout.prefix, keys, undefined, this.#t)) ?? new Set();
 
-  constructor(t: Writing, layout: Layout<T, Input>, calls = new PendingCalls()) {
+  constructor(t: Writing, layout: Layout<T, Input>, nested: NestedCollections | undefined, calls = new PendingCalls()) {
+    this.#nested = nested;
     this.#t = t;
     this.#layout = layout;
     this.#calls = calls;
@@ -139,11 +201,12 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   static of<T, Input>(
     t: Transaction,
     calls: PendingCalls,
+    nested: NestedCollections | undefined,
     about: CollectionName | AnyCollection<T, Input>,
     schema?: Schema<Input, T>,
   ) {
     const layout = about instanceof ClusterCollection ? about.layout : new Layout<T, Input>(about, schema);
-    return withCheckedCalls("t.collection()", new DraftCollection(t, layout, calls));
+    return withCheckedCalls("t.collection()", new DraftCollection(t, layout, nested, calls));
   }
 
   key(id: CollectionId): Key {
@@ -161,6 +224,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   put(id: CollectionId, value: Input, options?: Expiry): void {
     const key = this.key(id);
     this.#t.put(key, this.#layout.fitAtOnce(value, key) as Value, options);
+    this.#nested?.markIn(this.#t, this.#layout.prefix);
   }
 
   update(id: CollectionId, change: Change<T, Input>, options?: InitialExpiry): Promise<T> {
@@ -172,6 +236,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
     const key = this.key(id);
     const { changed, written } = await this.#layout.update(await this.#t.get(key), change);
     putUpdated(this.#t, key, written, ttlMs);
+    this.#nested?.markIn(this.#t, this.#layout.prefix);
     return changed;
   }
 
@@ -181,11 +246,14 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
 
   clear(query: CollectionQuery = {}, options?: unknown): Promise<number> {
     const range = this.#layout.range(checkCollectionClear(query));
-    return this.#calls.write("clear", clearIn(this.#t, range, options, this.#layout.has));
+    const own = (keys: Key[]): Promise<Key[]> => this.#layout.own(keys, (key) => key, this.#findNested);
+    return this.#calls.write("clear", clearIn(this.#t, range, options, own));
   }
 
   scan(query: CollectionQuery = {}): Promise<CollectionPage<T>> {
-    return this.#calls.track(this.#layout.page(copyOfArgument(query), (range) => this.#t.scan(range)));
+    return this.#calls.track(
+      this.#layout.page(copyOfArgument(query), this.#findNested, (range) => this.#t.scan(range)),
+    );
   }
 
   scanAll(query?: CollectionQuery): AsyncIterable<CollectionEntry<T>> {

@@ -3,7 +3,7 @@
 import type { JobSink } from "../addons/jobs/job-draft.js";
 import { AyesError } from "../api/errors.js";
 import type { ReadOptions } from "../api/reads.js";
-import { currentScope, Scope } from "../async/nesting.js";
+import { currentScope, Scope, WAY_OUT } from "../async/nesting.js";
 import type { Attempt } from "./attempt.js";
 
 /** Each store has its own `jobs`, so they identify it. */
@@ -29,7 +29,10 @@ export function enclosingAttempt({ jobs }: Owner, options?: ReadOptions): Attemp
 
 export function outerWriteRefusal(call: string): AyesError {
   const detail = `${call}() would commit by itself, so it cannot be nested in a transaction function. It has written nothing`;
-  return new AyesError("invalid", detail, {
-    next: "write through the function's argument `t`, or make the call in t.afterCommit()",
-  });
+  return new AyesError("invalid", detail, { next: WAY_OUT });
+}
+
+/** The advice for an error that a read through the store has caused. */
+export function outerReadAdvice(call: string): string {
+  return `${call}() was called inside the transaction function, so that read is part of the transaction. To leave it out, wrap it in app.outside(() => ...), or pass { read: "linearizable" }`;
 }

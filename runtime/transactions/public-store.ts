@@ -32,7 +32,10 @@ type Commits<Part, Others extends keyof Part = never> = Record<
   boolean
 >;
 
-const OF_STORE: Commits<ReturningStore, "transaction" | "update" | "clear" | "send" | "schedule" | "unschedule"> = {
+const OF_STORE: Commits<
+  Omit<ReturningStore, "outside">,
+  "transaction" | "update" | "clear" | "send" | "schedule" | "unschedule"
+> = {
   put: true,
   del: true,
   transact: true,
@@ -43,7 +46,7 @@ const OF_STORE: Commits<ReturningStore, "transaction" | "update" | "clear" | "se
   schedule: false,
   unschedule: false,
 };
-const OF_CLUSTER: Commits<ReturningCluster> = { ...OF_STORE, constrain: true, unconstrain: true };
+const OF_CLUSTER: Commits<Omit<ReturningCluster, "outside">> = { ...OF_STORE, constrain: true, unconstrain: true };
 const OF_COLLECTION: Commits<Collection<unknown>, "update" | "clear"> = {
   put: true,
   del: true,
@@ -127,7 +130,9 @@ function storeView(store: EngineStore, aborts: Aborts): object {
     folders: viewOf("folders", store.folders, commits("folders", store.folders, OF_FOLDERS)),
   };
   const wrappers = { ...commits("app", store, isCluster ? OF_CLUSTER : OF_STORE), work, queue, uploads, collection };
-  const view = Object.assign(viewOf("app", store, wrappers, UNCOPIED.store), parts);
+  // A view would replace the promise or the iterator that the work returns.
+  const direct = withCheckedCalls("app", { outside: store.outside });
+  const view = Object.assign(viewOf("app", store, wrappers, UNCOPIED.store), parts, direct);
   stores.set(view, store);
   return view;
 }

@@ -29,7 +29,7 @@ export class Reads {
   }
 
   /** What the function has read through its store. Such reads are of different moments, so one key can have several checks. */
-  readonly outer = new Map<string, Wanted & { check: Check }>();
+  readonly outer = new Map<string, Wanted & { check: Check; call: string }>();
 
   key(key: string): ReadResult | undefined {
     const ahead = this.#ahead.keys.get(key);
@@ -67,10 +67,10 @@ export class Reads {
     }
   }
 
-  takeOuter(read: Wanted, check: Check): void {
+  takeOuter(read: Wanted, check: Check, call: string): void {
     const name = JSON.stringify(check);
     if (this.size >= LIMITS.checks && !this.outer.has(name)) throw readsTooMuch();
-    this.outer.set(name, { ...read, check });
+    this.outer.set(name, { ...read, check, call });
   }
 
   /** The number of keys and ranges that the function has read. */

@@ -35,6 +35,7 @@ import { FolderDrafts } from "./files/folder-drafts.js";
 import { type Stagings, stagingsFor } from "./files/stagings.js";
 import { FunctionDeadline } from "./function-deadline.js";
 import { writeJobs } from "./job-transaction.js";
+import type { NestedCollections } from "./nested-collections.js";
 import { FunctionScope } from "./outer-calls.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 import { BudgetShare, isBudgetUsedUp, NO_ROOM } from "./write-budget.js";
@@ -49,7 +50,7 @@ export const DEFAULT_FUNCTION_MS = 10_000;
 
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
-  parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally">,
+  parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally" | "nested">,
   work: TransactionFunction<T>,
   options?: FunctionOptions,
   key?: Key,
@@ -106,6 +107,7 @@ export type Shared = {
   engine: Engine;
   writer: Writer;
   jobs: JobSink;
+  nested: NestedCollections;
   /** Counts the attempts, unless the engine does. */
   tally: Tally | undefined;
   settings: Settings;
@@ -144,6 +146,7 @@ class Run {
     if (branches) branches.levels = shared.levels;
     if (branches && branches.coordinator.members.length > 1) this.scope.txn = branches.txn;
     this.#attempt.jobDraft.sink = shared.jobs;
+    this.#attempt.nested = shared.nested;
   }
 
   /** All reads of the function. */
@@ -173,7 +176,8 @@ class Run {
     const why = isFinal && !isCancelled ? await this.#changed() : undefined;
     if (why) ended = { outcome: "aborted", why };
     else if (isFinal || ("outcome" in ended && ended.outcome !== "aborted")) this.scope.onFinal?.();
-    if ("thrown" in ended) throw ended.thrown;
+    if ("thrown" in ended) throw this.#attempt.blameThrown(ended.thrown);
+    if (ended.outcome === "aborted") ended = { ...ended, why: this.#attempt.blame(ended.why) };
     const hasOnlyRead = ended.outcome === "committed" && this.#attempt.onlyReads && !this.#enlisted.isUsed;
     if (!hasOnlyRead) this.#shared.tally?.add(ended, performance.now() - startedAt);
     return ended;

@@ -49,12 +49,15 @@ import type { UploadStorage, Uploads, UploadsOptions } from "../api/uploads.js";
 import type { ChangesPage, ChangesQuery, Watch, WatchOptions } from "../api/watches.js";
 import { readUnlessAborted } from "../async/abort-signals.js";
 import { Deadline } from "../async/deadline.js";
+import { outsideScope } from "../async/nesting.js";
 import { newId } from "../encoding/ids.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { missingCapability } from "../engines/engine.js";
 import type { FunctionCall, HeaderKey } from "../engines/idempotency.js";
+import type { Branches } from "../participants/branches.js";
 import { compact } from "../support/defined-properties.js";
+import { mustBe } from "../validation/expectations.js";
 import { checkKey } from "../validation/keys.js";
 import { requireRecord } from "../validation/options.js";
 import { asArgument, checkTransaction, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
@@ -64,6 +67,7 @@ import { ClusterCollection, type CollectionWrites } from "./collections.js";
 import { ClusterFiles } from "./files/files.js";
 import { Answers } from "./idempotent-functions.js";
 import { EngineMetrics } from "./metrics.js";
+import { NestedCollections } from "./nested-collections.js";
 import { OpenCalls } from "./open-calls.js";
 import { enclosingAttempt } from "./outer-calls.js";
 import { JobQueue, type StoreQueue } from "./queue.js";
@@ -103,7 +107,8 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   readonly #answers = new Answers();
   /** A cluster counts its transactions itself. */
   readonly #metrics: EngineMetrics | undefined;
-  readonly #parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally">;
+  readonly #parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally" | "nested">;
+  readonly #nested: NestedCollections = new NestedCollections(this);
   readonly #clearing: Clearing = {
     run: (work, how) => this.transaction(work, how),
     awaitEarlier: (range, how) =>
@@ -148,7 +153,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     const tally = this.#metrics?.tally;
     this.writer = new Writer(engine, { ...writing, tally });
     this.files = new ClusterFiles(this, this.writer);
-    this.#parts = { engine, writer: this.writer, jobs: this.jobs, tally };
+    this.#parts = { engine, writer: this.writer, jobs: this.jobs, tally, nested: this.#nested };
   }
 
   async metrics(): Promise<string> {
@@ -158,7 +163,8 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   }
 
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
-    const read = (): Promise<Snapshot> => readUnlessAborted(options, (how) => this.#engine.snapshot(query, how));
+    const read = (branches?: Branches): Promise<Snapshot> =>
+      readUnlessAborted(options, (how) => this.#engine.snapshot(query, how, branches));
     return enclosingAttempt(this, options)?.readOuter(query, read) ?? read();
   }
 
@@ -356,7 +362,12 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   }
 
   collection<T, Input = T>(name: CollectionName, schema?: Schema<Input, T>): Collection<T, Input, "return"> {
-    const writes = { putLater: this.#putLater.bind(this), update: this.#update, clearing: this.#clearing };
+    const writes = {
+      putLater: this.#putLater.bind(this),
+      update: this.#update,
+      clearing: this.#clearing,
+      nested: this.#nested,
+    };
     return new ClusterCollection(this, writes, name, schema);
   }
 
@@ -372,6 +383,11 @@ export class EngineStore extends ReadMethods implements ReturningStore {
 
   transaction<T>(work: TransactionFunction<T>, options?: FunctionOptions): Promise<FunctionResult<T>> {
     return this.#once(work, options, () => ({ call: 0 }));
+  }
+
+  outside<T>(work: () => T): T {
+    if (typeof work !== "function") throw mustBe("the argument of outside()", "a function", work);
+    return outsideScope(work);
   }
 
   #once<T>(

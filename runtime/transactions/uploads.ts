@@ -260,5 +260,7 @@ function isBlob(given: unknown): given is BlobLike {
 function requireOwnCommit(call: string, next: string): void {
   if (!isInside()) return;
   const detail = `this call of uploads.${call}() would commit by itself, so it cannot be nested in a transaction function. Nothing was written`;
-  throw new AyesError("invalid", detail, { next });
+  throw new AyesError("invalid", detail, {
+    next: `${next}. If the call is no part of the transaction, wrap it in app.outside(() => ...)`,
+  });
 }

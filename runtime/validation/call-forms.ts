@@ -3,6 +3,7 @@
 import { isMap } from "node:util/types";
 import { AyesError, reasonOf } from "../api/errors.js";
 import type { Method } from "../async/handled-promises.js";
+import { asCall } from "../async/nesting.js";
 import { tryOr } from "../support/thrown-values.js";
 
 /** A call whose form is `name(…)` checks its arguments itself. */
@@ -15,7 +16,7 @@ const FORMS: Readonly<Record<string, string>> = {
     unconstrain(prefix, kinds, options) backup() compact(node) status(options) locks() log(node, limit) share() verify() advance(ms)
     crash(node, plan) restart(node) pause(node) resume(node) cut(one, other, on) delay(one, other, delayMs) repair(node, options)
     validate(node, validator) validator(node) ballots(node) castVote(txn, node, yes, reason) step(plan) held() release(id) drop(id)
-    close(…)`,
+    outside(work) close(…)`,
   collection: `key(id) get(id, options) put(id, value, options) update(id, change, options) del(id, options) clear(query, options)
     scan(query, options) scanAll(query, options) watch(options)`,
   queue: `send(data, options) trySend(data, options) sendMany(jobs, options) work(handler, options) drain(handler, options) pause()
@@ -44,7 +45,7 @@ const FORMS: Readonly<Record<string, string>> = {
 
 /** The calls that return no promise, and so throw their refusals. */
 const SYNCHRONOUS =
-  /\.(scanAll|listAll|watch|collection|queue|work|uploads|dashboard|key|observe|record)$|^job\.(retryAfter|fail|cancel)$|^t\.(collection\(\)\.)?(put|add|del|folder|send|cancel|check|notify|abort|afterCommit)$/;
+  /\.(scanAll|listAll|watch|collection|queue|work|uploads|dashboard|key|observe|record|outside)$|^job\.(retryAfter|fail|cancel)$|^t\.(collection\(\)\.)?(put|add|del|folder|send|cancel|check|notify|abort|afterCommit)$/;
 
 /** Node's own code is at `node:`, Deno's at `ext:`, Bun's at `internal:`, `native:` or `unknown`, and V8's at `<anonymous>`. */
 const FOREIGN_FRAME = /^\s*at async |[ (](node|ext|internal|native):|\((unknown|<anonymous>)\)|node_modules/;
@@ -72,12 +73,15 @@ export function withCheckedCalls<Owner extends object>(
   for (const form of PARSED.get(handle) ?? []) {
     const call = (owner as Record<string, unknown>)[form.name];
     if (typeof call !== "function") continue;
+    const name = `${handle}.${form.name}`;
+    const apply = (given: unknown[]): unknown => Reflect.apply(call, owner, given);
+    const isOfTransaction = /^t\b/.test(handle);
     const checked = (...passed: unknown[]): unknown => {
       if (closing?.refusesCall && isRefusedAtClose(form, passed)) return Promise.reject(new AyesError("closed"));
       const given = meantArguments(form, passed, checked);
       // Ayes itself passes a reason to `t.abort`.
       const surplus = given.findIndex((one, at) => at >= form.count && (one ?? null) !== null && !reasonOf(one));
-      if (surplus < 0 || isCallback(checked)) return Reflect.apply(call, owner, given);
+      if (surplus < 0 || isCallback(checked)) return isOfTransaction ? apply(given) : asCall(name, () => apply(given));
       const refusal = new AyesError("invalid", `argument ${surplus + 1} is one too many for ${form.text}`);
       if (form.isSynchronous) throw refusal;
       return Promise.reject(refusal);

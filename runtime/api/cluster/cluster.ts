@@ -116,6 +116,11 @@ export interface Cluster<Joined = NoStores, Mode extends Aborts = "throw">
     options?: Inferring<FunctionOptions, Given>,
   ): Promise<CallResult<TransactionValue<T, Given>, Mode>>;
   /**
+   * Runs `work` as if no transaction function were running, and returns its result. Its reads are not checked, and its writes commit by
+   * themselves, even if the function aborts or is retried.
+   */
+  outside<T>(work: () => T): T;
+  /**
    * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
    * As in `transaction()`, `change` may run several times. Resolves with the new value. The key keeps its expiry.
    */

@@ -6,7 +6,7 @@ import { isChange } from "../../../actors/membership/view.js";
 import type { Message } from "../../../actors/message.js";
 import type { Check, Operation, Value } from "../../../actors/transaction.js";
 import type { Step } from "../../api/cluster/tracing.js";
-import { hiddenParts } from "../../encoding/hidden-keys.js";
+import { hiddenParts, markedCollection } from "../../encoding/hidden-keys.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { shortened } from "../../support/text.js";
 
@@ -43,6 +43,7 @@ export function keyLabel(key: string): string {
   if (isHiddenKey(key)) {
     const [kind, queue] = hiddenParts(key);
     if (IDEMPOTENCY.has(kind)) return "idempotency key";
+    if (markedCollection(key)) return `mark of collection ${String(queue)}`;
     return kind === HEARTBEAT ? "worker heartbeat" : `job for ${String(queue)}`;
   }
   if (isOwnKey(key)) return "internal key";
@@ -110,6 +111,7 @@ function internalTitle(operations: readonly Operation[]): string | undefined {
   if (expired) return `expire ${shortened(keyLabel(expired.key), 60)}`;
   const rows = operations.flatMap(({ key }) => (isHiddenKey(key) ? [hiddenParts(key)] : []));
   if (rows.length === 0 || rows.some(([kind]) => IDEMPOTENCY.has(kind))) return undefined;
+  if (operations.every(({ key }) => markedCollection(key))) return "mark nested collections";
   const queue = rows.find(([kind]) => kind !== HEARTBEAT)?.[1];
   return queue === undefined ? "worker heartbeat" : `update jobs of ${String(queue)}`;
 }

@@ -12,7 +12,7 @@ import { type Grant, includes, type Role } from "./roles.js";
 /** Members of a cluster that are made of its calls, or concern only the program that has it. */
 type Made =
   | ("get" | "read" | "scan" | "scanAll" | "watch" | "put" | "del" | "clear" | "update" | "transaction" | "files")
-  | ("queue" | "send" | "work" | "schedule" | "unschedule" | "uploads")
+  | ("queue" | "send" | "work" | "schedule" | "unschedule" | "uploads" | "outside")
   | ("backup" | "collection" | "dashboard" | "share" | "close" | typeof Symbol.asyncDispose);
 type Part = "traffic" | "folders" | "tracing" | "doubt" | "decisions" | "turns" | "nodes";
 

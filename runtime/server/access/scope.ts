@@ -4,6 +4,7 @@ import { fileKey } from "../../../actors/data/file.js";
 import { compareKeys, isHiddenKey, isWithin, prefixRange } from "../../../actors/data/key-order.js";
 import type { KeyRange } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
+import { markedCollection } from "../../encoding/hidden-keys.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { checkPathPrefix } from "../../validation/file-paths.js";
 import { checkKey } from "../../validation/keys.js";
@@ -30,8 +31,11 @@ export class Scope {
     return this.#parts.some((part) => key.startsWith(part.start));
   }
 
-  requireKey(key: string): void {
-    if (!this.covers(key)) throw this.#foreign(key);
+  /** A token may read the mark of each collection in which it may have keys, and write the mark of one that holds them directly. */
+  requireKey(key: string, access: "read" | "write" = "write"): void {
+    const name = markedCollection(key);
+    const isOwn = (prefix: string): boolean => access === "read" || !prefix.includes("/", `${name}/`.length);
+    if (name === undefined ? !this.covers(key) : !this.narrow(`${name}/`).some(isOwn)) throw this.#foreign(key);
   }
 
   /** The parts of a range that lie within the prefixes, in order. */

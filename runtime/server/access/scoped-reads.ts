@@ -19,7 +19,7 @@ export async function scopedSnapshot(
   options?: ReadOptions,
 ): Promise<Snapshot> {
   const { keys, ranges, held } = checkSnapshot(query);
-  for (const key of keys) scope.requireKey(key);
+  for (const key of keys) scope.requireKey(key, "read");
   requireChecks(scope, held);
   const legs = ranges.map((asked) => new Leg(scope, asked));
   const { pages, ...snapshot } = await cluster.snapshot({ ...query, scans: legs.map((leg) => leg.query) }, options);

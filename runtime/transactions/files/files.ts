@@ -97,8 +97,10 @@ export class ClusterFiles implements Files<"return"> {
     requireRecord("files.read", given);
     const { range, ...options } = given ?? {};
     // The commit checks the version that `stat` has seen.
-    if (enclosingAttempt(this.#ground, options)) await this.stat(path, options);
-    return readingOf(this.#ground.traffic, await this.#ground.traffic.openFile(rowKey(path).path, options), range);
+    const attempt = enclosingAttempt(this.#ground, options);
+    if (attempt) await this.stat(path, options);
+    const traffic = (attempt && (await attempt.outerTraffic)) ?? this.#ground.traffic;
+    return readingOf(traffic, await traffic.openFile(rowKey(path).path, options), range);
   }
 
   async stat(path: string, options?: ReadOptions): Promise<FileStat> {

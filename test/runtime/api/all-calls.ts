@@ -57,6 +57,7 @@ const OF_CLUSTER: Omit<Calls<ReturningCluster>, "close"> = {
   send: (c) => c.send("mails", { to: "ann" }),
   schedule: (c) => c.schedule("nightly", "0 3 * * *"),
   unschedule: (c) => c.unschedule("nightly"),
+  outside: (c) => c.outside(() => c.get("a")),
   work: (c) => c.work("none", () => undefined),
   put: (c) => c.put("a", 1),
   del: (c) => c.del("b", { existed: true }),

@@ -109,6 +109,7 @@ export const ofStore = (storage: object, staged: object): Rows<ayes.Store> & Tab
   send: [["mails", value(), sending()]],
   schedule: [["nightly", "0 3 * * *", { name: "a", data: value() }]],
   unschedule: [["nightly", { name: "a" }]],
+  outside: [[() => 1]],
   work: [["idle", nothing, working()]],
   dashboard: [[{ authorize: () => true, readOnly: true }]],
 });

@@ -8,7 +8,7 @@ import { contains, t } from "../../tap.js";
 import { GATE_DATABASES } from "../addons/jobs/joined.js";
 import { everywhere, type Shared } from "../addons/jobs/shops.js";
 
-const REFUSED = { code: "invalid", message: /`t`.*t\.afterCommit/ };
+const REFUSED = { code: "invalid", message: /`t`.*t\.afterCommit.*app\.outside/ };
 
 /** Each read gives a number that changes when another client adds the key or file `NAME/new`. */
 const READS: Record<string, (app: ReturningStore, prefix: string) => Promise<number>> = {
@@ -78,6 +78,41 @@ const outerCalls: Shared = async (t, [app, other]) => {
     ended.resolve();
     await later.promise;
     t.same(await app.keys("free/"), ["free/after", "free/later", "free/other", "free/own"]);
+  });
+
+  await t.test("outside() leaves the function, and the errors name the call and that way out", async (t) => {
+    const result = await app.transaction(async (own) => {
+      own.put("audit/last", "draft");
+      t.match(await app.outside(() => app.get("audit/last")), { value: undefined });
+      await app.outside(async () => {
+        await sleep(1);
+        await app.put("audit/last", "tried");
+        await app.transaction((inner) => inner.add("audit/count", 1));
+      });
+      const named = (call: string) => ({ code: "invalid", message: new RegExp(`${call}\\(\\).*app\\.outside`) });
+      await t.rejects(app.put("audit/last", "inside"), named("app.put"));
+      await t.rejects(app.collection("audit").get("last"), named("collection.get"));
+      await t.rejects(app.queue("mails").pause(), named("queue.pause"));
+      await t.rejects(app.send("mails", null), named("app.send"));
+      own.abort("no stock");
+    });
+    t.match(result, { outcome: "aborted", attempts: 1, why: { code: "declined" } });
+    t.match(await app.read(["audit/last", "audit/count"]), [{ value: "tried" }, { value: 1 }]);
+    const promise = Promise.resolve();
+    t.equal(
+      app.outside(() => promise),
+      promise,
+    );
+    t.throws(() => app.outside(promise as never), { code: "invalid" });
+    const overtaken = await app.transaction(
+      async (own) => {
+        await app.get("audit/flag");
+        await other.put("audit/flag", 1);
+        own.put("audit/last", "late");
+      },
+      { maxAttempts: 1 },
+    );
+    t.match(overtaken, { outcome: "aborted", why: { next: /app\.get\(\).*app\.outside/ } });
   });
 
   await t.test("a worker that a function starts is not part of it", async (t) => {
@@ -186,6 +221,6 @@ t.test("a function that reads more than a commit can check is refused", async (t
   });
   await t.rejects(
     app.transaction(() => Promise.all([app.read(keys), app.get("one more")])),
-    { code: "too-large" },
+    { code: "too-large", message: /app\.outside/ },
   );
 });
