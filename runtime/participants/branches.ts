@@ -75,6 +75,8 @@ export class Branches {
   #closedStore: string | undefined;
   /** For each participant that has failed to begin in every attempt so far: when the first of these attempts asked for it. */
   readonly #failingSince: Map<string, number>;
+  /** Whether an earlier attempt has queried rows under a lock that is younger than its snapshot. */
+  readonly #needsLateSnapshot: boolean;
   #stopKeepingAlive: (() => void) | undefined;
   #isOver = false;
   #isEnded = false;
@@ -87,6 +89,7 @@ export class Branches {
     this.coordinator = coordinator;
     this.#decider = last ? last.#decider : coordinator.defaultDecider;
     this.#failingSince = last ? last.#failingSince : new Map();
+    this.#needsLateSnapshot = last !== undefined && (last.#needsLateSnapshot || last.#hasOutdatedSnapshot);
     this.#leftMs = leftMs;
     this.txn = txn;
   }
@@ -123,7 +126,7 @@ export class Branches {
 
   /** Why the attempt cannot commit, even if the function catches the error. */
   get failure(): Why | undefined {
-    return this.#failure;
+    return this.#failure ?? (this.#hasOutdatedSnapshot ? errors.OUTDATED_SNAPSHOT : undefined);
   }
 
   /** Keeps the attempt from committing. The first reason counts. */
@@ -228,9 +231,22 @@ export class Branches {
     return this.#isOver ? [] : this.#gates.flatMap((gate) => gate.pending);
   }
 
-  /** Whether a cursor or a stream occupies a connection, so that another statement would wait for its reader. */
-  get isStreaming(): boolean {
-    return this.#gates.some(({ streams }) => streams.ending !== undefined);
+  /**
+   * Whether a read through the store may use the function's connections. It may not while a cursor occupies one. In InnoDB, the first read
+   * takes the snapshot, so the queries after a later lock would be outdated. The retry of such a function reads through the pool.
+   */
+  lendConnections(): boolean {
+    if (!this.isOpen || this.#gates.some(({ streams }) => streams.ending)) return false;
+    const unread = this.sqlBranches.filter(
+      ({ name, branch }) => this.coordinator.known(name)?.decider?.keys?.dialect?.latest && !branch.gate.rows.hasRead,
+    );
+    if (unread.length > 0 && (this.#needsLateSnapshot || !this.levels)) return false;
+    for (const { branch } of unread) branch.gate.rows.hasEarlySnapshot = true;
+    return true;
+  }
+
+  get #hasOutdatedSnapshot(): boolean {
+    return this.#gates.some(({ rows }) => rows.hasLockedAfterSnapshot && rows.hasRead);
   }
 
   get uses(): number {

@@ -13,7 +13,7 @@ export const ADAPTERS = {
 
 /** What a commit asks an adapter for, beyond the public `Decider`. A custom participant has none of it. */
 export interface AdapterParts {
-  readonly keys?: { readonly isSingle?: boolean };
+  readonly keys?: { readonly isSingle?: boolean; readonly dialect?: { latest?: string } };
   readonly connections?: { readonly openTransactions?: { warn?: ((says: string) => void) | undefined } };
   readonly layout?: { check(): Promise<readonly string[]> };
 }

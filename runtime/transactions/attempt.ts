@@ -315,10 +315,10 @@ export class Attempt implements Transaction {
     return snapshot;
   }
 
-  /** The pool serves the read only if the function's connection cannot: behind an open cursor, after a failed statement, or after the end. */
+  /** The pool serves the read only if the function's connection cannot, as behind an open cursor, after a failed statement, or after the end. */
   async #readOnConnection(read: (branches?: Branches) => Promise<Snapshot>): Promise<Snapshot> {
     const { branches } = this.#enlisted;
-    if (!branches?.isOpen || branches.isStreaming) return read();
+    if (!branches?.lendConnections()) return read();
     try {
       return await this.#calls.track(read(branches));
     } catch (error) {
@@ -331,8 +331,7 @@ export class Attempt implements Transaction {
 
   /** The downloads of a read through the store, if they can use the function's connection. */
   get outerTraffic(): Promise<FileTraffic> | undefined {
-    const { branches } = this.#enlisted;
-    return branches?.isOpen && !branches.isStreaming ? this.#stagings.traffic() : undefined;
+    return this.#enlisted.branches?.lendConnections() ? this.#stagings.traffic() : undefined;
   }
 
   /** Adds to the reason of a failure which read through the store has caused it, if one has. */
@@ -340,7 +339,7 @@ export class Attempt implements Transaction {
     const outer = [...this.#reads.outer.values()];
     const usesKeysOtherwise = !this.onlyReads || this.#reads.size > outer.length;
     const isOfAll = reasonOf(why) === "too-many-reads" || (reasonOf(why) === "two-deciders" && !usesKeysOtherwise);
-    const cause = outer.findLast(({ check }) => isOfAll || isAbout(check, why));
+    const cause = outer.findLast(({ check }) => isOfAll || ((why.key ?? why.file ?? why.range) && isAbout(check, why)));
     return cause ? { ...why, next: sentences(outerReadAdvice(cause.call), why.next) } : why;
   }
 

@@ -96,13 +96,11 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input, "re
   /** The mark is a write of its own, so that a repetition of the put under its `id` has the same operations. */
   async #putMarked(mark: string, key: Key, fitting: { value: T } | Promise<T>, options?: PutOptions): Promise<Result> {
     const valid = fitting instanceof Promise ? fitting : decodeValue(encodeValue(fitting.value));
-    const { id, deadlineMs, signal } = options ?? {};
+    const { id, deadlineMs } = options ?? {};
     let failure: Why | undefined;
     const marking = async (): Promise<Value> => {
       const value = await valid;
-      const result = await this.#ground.put(mark, true, compact({ deadlineMs, signal }));
-      if (result.outcome === "committed") this.#writes.nested.noteStored(mark);
-      else failure = result.why;
+      failure = await this.#writes.nested.mark(mark, deadlineMs);
       if (failure) throw new AyesError(failure.code);
       return value as Value;
     };

@@ -3,6 +3,7 @@
  * writes a hidden key, its mark, no later than its first entry. A mark is never deleted, so a read of marks needs no check.
  */
 
+import type { Why } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Key } from "../api/operations.js";
 import type { ReadOptions } from "../api/reads.js";
@@ -10,16 +11,18 @@ import type { ReturningStore } from "../api/store.js";
 import type { Transaction } from "../api/transactions.js";
 import { collectionMark } from "../encoding/hidden-keys.js";
 import { Bounded } from "../support/bounded-map.js";
+import { compact } from "../support/defined-properties.js";
 
 const REMEMBERED_MARKS = 20_000;
 
 export class NestedCollections {
-  readonly #store: Pick<ReturningStore, "read">;
+  readonly #store: Pick<ReturningStore, "read" | "put">;
   readonly #stored = new Bounded<true>(REMEMBERED_MARKS);
+  readonly #writing = new Map<string, Promise<Why | undefined>>();
   /** The marks that each attempt of a transaction function has written. */
   readonly #drafted = new WeakMap<object, Set<string>>();
 
-  constructor(store: Pick<ReturningStore, "read">) {
+  constructor(store: Pick<ReturningStore, "read" | "put">) {
     this.#store = store;
   }
 
@@ -30,15 +33,27 @@ export class NestedCollections {
     return mark && !this.#stored.get(mark) ? mark : undefined;
   }
 
-  noteStored(mark: string): void {
+  /** Resolves with the reason if the mark could not be stored. Concurrent calls share a write, which can have another caller's deadline. */
+  async mark(mark: string, deadlineMs: number | undefined): Promise<Why | undefined> {
+    const earlier = this.#writing.get(mark);
+    if (earlier && !(await earlier)) return undefined;
+    return this.#writing.getOrInsertComputed(mark, () =>
+      this.#write(mark, deadlineMs).finally(() => this.#writing.delete(mark)),
+    );
+  }
+
+  async #write(mark: string, deadlineMs: number | undefined): Promise<Why | undefined> {
+    const result = await this.#store.put(mark, true, compact({ deadlineMs }));
+    if (result.outcome !== "committed") return result.why;
     this.#stored.set(mark, true);
+    return undefined;
   }
 
   markIn(t: Pick<Transaction, "put" | "afterCommit">, prefix: Key): void {
     const mark = this.missingMark(prefix);
     if (!mark || this.#drafted.get(t)?.has(mark)) return;
     t.put(mark, true);
-    t.afterCommit(() => this.noteStored(mark));
+    t.afterCommit(() => this.#stored.set(mark, true));
     this.#drafted.getOrInsert(t, new Set()).add(mark);
   }
 
@@ -53,7 +68,7 @@ export class NestedCollections {
       for (const { key, value } of await this.#store.read(unknown.splice(0, LIMITS.readKeys), options)) {
         if (value === undefined) continue;
         found.add(key as string);
-        this.noteStored(key as string);
+        this.#stored.set(key as string, true);
       }
     }
     return new Set(keys.filter((_, index) => marks[index]?.some(isFound)));

@@ -26,6 +26,9 @@ export class RowUse {
   hasWritten = false;
   hasCalled = false;
   hasLocked = false;
+  /** Whether a read through the store has taken the snapshot of the transaction, and whether a lock has followed that read. */
+  hasEarlySnapshot = false;
+  hasLockedAfterSnapshot = false;
   /** The functions in its queries that may be stored routines, without their schema. A quoted name is `_`. */
   readonly functions = new Set<string>();
   #hasWrittenAfterRead = false;
@@ -57,6 +60,7 @@ export class RowUse {
     this.hasRead ||= access === "read" || access === "call";
     this.hasCalled ||= access === "call";
     this.hasLocked ||= access === "lock";
+    this.hasLockedAfterSnapshot ||= this.hasEarlySnapshot && access === "lock";
   }
 
   readonly #accessOf = ({ bare }: { bare: string }): RowAccess | undefined => {

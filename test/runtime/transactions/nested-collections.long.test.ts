@@ -56,6 +56,13 @@ const nestedCollections: Shared = async (t, [app, other]) => {
 
 everywhere(t, "nested collections", nestedCollections, GATE_DATABASES);
 
+t.test("the first concurrent writes share one mark, and then their commits", async (t) => {
+  await using app = await open({ temporary: true, replicas: 1 });
+  const posts = app.collection("users/ann/posts");
+  const results = await Promise.all(Array.from({ length: 500 }, (_, id) => posts.put(id, id)));
+  t.ok(new Set(results.map(({ txn }) => txn)).size < 50);
+});
+
 t.test("a token with prefixes uses nested collections, and cannot hide the keys of others", async (t) => {
   const data = t.testdir();
   const { secret } = await addToken(data, { name: "shop", role: "client", prefixes: ["shops/eu/1/"] });

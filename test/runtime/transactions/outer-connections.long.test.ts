@@ -2,9 +2,32 @@
 
 import { deferred } from "../../../runtime/async/deferred.js";
 import { join } from "../../fixture.js";
-import { KINDS, SKIP, startSqlServer } from "../../servers/sql-servers.js";
-import { contains, t } from "../../tap.js";
-import { appOn } from "../addons/jobs/tables/scene.js";
+import { type Database, KINDS, SKIP, startSqlServer } from "../../servers/sql-servers.js";
+import { contains, type Test, t } from "../../tap.js";
+import { type App, appOn } from "../addons/jobs/tables/scene.js";
+
+/** The former holder of the lock has booked the last seat after the function's read through the store. */
+async function checkLockAfterRead(t: Test, app: App, database: Database): Promise<void> {
+  await database.query("create table shows (id integer)");
+  await database.query("create table seats (id integer)");
+  await database.query("insert into shows values (1)");
+  let booking: Promise<unknown> | undefined;
+  await app.transaction(async (tx) => {
+    const db = await tx.join("db");
+    await app.get("flags/gift/wrap");
+    booking ??= database.query("insert into seats values (1)");
+    await booking;
+    await db.query("select id from shows for update");
+    const answer = await db.query("select id from seats");
+    const seats: unknown[] = Array.isArray(answer) ? answer[0] : Object(answer).rows;
+    if (seats.length === 0) await db.query("insert into seats values (2)");
+  });
+  t.strictSame(
+    (await database.query("select id from seats")).map(({ id }) => id),
+    [1],
+    "a query after a lock is up to date",
+  );
+}
 
 for (const kind of KINDS) {
   t.test(`${kind}: a pool of one connection is enough`, { skip: SKIP[kind] }, async (t) => {
@@ -24,9 +47,11 @@ for (const kind of KINDS) {
       ];
     });
     t.strictSame(seen, [true, ["flags/gift/wrap"], 1, 300_000]);
-    if (kind !== "PostgreSQL") return;
 
     const roomy = await appOn(t, database);
+    await checkLockAfterRead(t, roomy, database);
+    if (kind !== "PostgreSQL") return;
+
     const afterFailure = await roomy.transaction(async (tx) => {
       const db = await tx.join("db");
       await db.query("savepoint risky");
