@@ -116,7 +116,9 @@ export class UndoLog {
     return this.#code.run(block, () =>
       begin((inner) => {
         this.#announced.delete(block);
-        return this.#code.run(block, () => work(inner));
+        // An ORM's nested transaction can consist of one of its driver.
+        const { current } = this.#code;
+        return this.#code.run(current && isPartOf(current, block) ? current : block, () => work(inner));
       }),
     );
   }
