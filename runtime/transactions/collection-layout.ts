@@ -26,10 +26,13 @@ import { checkKey } from "../validation/keys.js";
 import { requireOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
-import { differences, HiddenFields } from "./hidden-fields.js";
+import { type Difference, differences, HiddenFields } from "./hidden-fields.js";
 
 /** The key after all that begin with `name/`. */
 const AFTER_SLASH = "0";
+
+/** A stamp can be the start of the day, in any time zone. */
+const CURRENT_MS = 2 * 24 * 3_600_000;
 
 type Fault = "reject" | "change" | undefined;
 export type Change<T, Input> = (value: T | undefined) => Input | Promise<Input>;
@@ -144,7 +147,7 @@ export class Layout<T, Input> {
 
   /**
    * How the schema's output for `value` differs from `expected`, which is its earlier output for `input`. A difference does not count if
-   * `input` now gives it too. It then comes from a clock or a random number, and the result would depend on when the clock ticks.
+   * it is one between two current times, and `input` now gives it too. The result would otherwise depend on when the clock ticks.
    */
   #faultOfRead(value: unknown, expected: CoreValue, input: () => unknown): Fault | Promise<Fault> {
     const validate = (given: unknown) => (this.#schema as Schema<Input, T>)["~standard"].validate(given);
@@ -152,9 +155,10 @@ export class Layout<T, Input> {
       if (answer.issues) return "reject";
       const changed = changedPaths(answer.value, expected);
       if (changed.length === 0) return undefined;
+      if (!changed.every(({ parts }) => parts.every(isCurrentTime))) return "change";
       return whenAnswered(validate(input()), (again): Fault => {
         const volatile = again.issues ? [] : changedPaths(again.value, expected);
-        return changed.every((path) => volatile.some((other) => path.startsWith(other))) ? undefined : "change";
+        return changed.every(({ path }) => volatile.some((other) => other.path === path)) ? undefined : "change";
       });
     });
   }
@@ -270,9 +274,18 @@ function whenAnswered<T, Next>(
   return "then" in answer ? Promise.resolve(answer).then(next) : next(answer);
 }
 
+/** Whether this is a date, its text, or a number of seconds or milliseconds, and not far from now. */
+function isCurrentTime(value: unknown): boolean {
+  const ms =
+    typeof value === "string"
+      ? Date.parse(value)
+      : Number(value instanceof Date || typeof value === "number" ? value : undefined);
+  return [ms, 1000 * ms].some((time) => Math.abs(time - Date.now()) < CURRENT_MS);
+}
+
 /** The paths at which a value would be stored differently. */
-function changedPaths(value: unknown, expected: CoreValue): string[] {
+function changedPaths(value: unknown, expected: CoreValue): Difference[] {
   const stored = encodedIfValid(value);
-  if (stored === undefined) return [""];
+  if (stored === undefined) return [{ path: "", parts: [value] }];
   return sameValue(stored, expected) ? [] : differences(decodeValue(stored), decodeValue(expected));
 }

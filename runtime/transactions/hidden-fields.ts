@@ -8,6 +8,7 @@ import { tryOr } from "../support/thrown-values.js";
 
 /** A part of a value as the schema has read it, and as it is stored. */
 type Origin = { seen: unknown; stored: unknown };
+export type Difference = { path: string; parts: readonly unknown[] };
 type Fields = Record<string | symbol, unknown>;
 
 /** The hidden fields of one update. An update can move elements of arrays, so their objects get a tag, which survives a spread. */
@@ -16,10 +17,10 @@ export class HiddenFields {
   readonly #origins: Origin[] = [];
   /** The origins of the tagged objects, and of their copies in the result of `untagged`. */
   readonly #originOf = new Map<unknown, Origin>();
-  /** The objects that the update has received, as opposed to those that it has made of them. */
-  readonly #received = new Set<unknown>();
+  /** The objects that the update has received, as opposed to those that it has made of them, with the places of their origins. */
+  readonly #received = new Map<unknown, number>();
 
-  /** A copy of `seen` for the update. Only the elements of an array that has hidden fields get a tag. */
+  /** A copy of `seen` for the update. Only an element that has hidden fields and no `id` gets a tag, because a deep comparison sees it. */
   tagged(seen: unknown, stored: unknown): unknown {
     if (isDeepStrictEqual(seen, stored)) return seen;
     if (isRecord(seen) && isRecord(stored)) return mapFields(seen, (field, name) => this.tagged(field, stored[name]));
@@ -27,8 +28,10 @@ export class HiddenFields {
     return originsOf(seen, stored).map((origin) => {
       const element = this.tagged(origin.seen, origin.stored);
       if (!isRecord(element)) return element;
-      const tagged = { ...element, [this.#tag]: this.#origins.push({ ...origin, seen: copyOf(origin.seen) }) - 1 };
-      this.#received.add(tagged);
+      const place = this.#origins.push({ ...origin, seen: copyOf(origin.seen) }) - 1;
+      const needsTag = (element.id ?? undefined) === undefined && hides(origin);
+      const tagged = { ...element, ...(needsTag && { [this.#tag]: place }) };
+      this.#received.set(tagged, place);
       return tagged;
     });
   }
@@ -39,9 +42,10 @@ export class HiddenFields {
     if (Array.isArray(value)) return value.map((element) => this.untagged(element));
     if (!isRecord(value)) return value;
     const copy = mapFields(value, (field) => this.untagged(field));
-    const origin = this.#origins[value[this.#tag] as number];
+    const received = this.#received.get(value);
+    const origin = this.#origins[received ?? (value[this.#tag] as number)];
     if (origin) this.#originOf.set(copy, origin);
-    if (this.#received.has(value)) this.#received.add(copy);
+    if (received !== undefined) this.#received.set(copy, received);
     return copy;
   }
 
@@ -109,6 +113,15 @@ function originsOf(output: unknown[], input: unknown[]): Origin[] {
   return output.map((seen, own) => ({ seen, stored: input[places[own] ?? (isInPlace ? own : -1)] }));
 }
 
+/** Whether the stored value has a field that the schema has dropped, at any depth. */
+function hides({ seen, stored }: Origin): boolean {
+  if (!(isRecord(seen) && isRecord(stored)) && !(Array.isArray(seen) && Array.isArray(stored))) return false;
+  const shown = seen as Fields;
+  return Object.entries(stored).some(
+    ([name, field]) => !Object.hasOwn(shown, name) || hides({ seen: shown[name], stored: field }),
+  );
+}
+
 /** Whether two values are equal in all fields that both have. */
 function agrees(one: unknown, other: unknown): boolean {
   if (Array.isArray(one) && Array.isArray(other))
@@ -118,10 +131,11 @@ function agrees(one: unknown, other: unknown): boolean {
   return shared.every((name) => agrees(one[name], other[name]));
 }
 
-/** The paths at which two values differ. */
-export function differences(one: unknown, other: unknown, path = ""): string[] {
+/** The paths at which two values differ, each with the two parts. */
+export function differences(one: unknown, other: unknown, path = ""): Difference[] {
   const areLists = Array.isArray(one) && Array.isArray(other) && one.length === other.length;
-  if (!areLists && !(isRecord(one) && isRecord(other))) return isDeepStrictEqual(one, other) ? [] : [path];
+  if (!areLists && !(isRecord(one) && isRecord(other)))
+    return isDeepStrictEqual(one, other) ? [] : [{ path, parts: [one, other] }];
   const [left, right] = [one as Fields, other as Fields];
   return Object.keys({ ...left, ...right }).flatMap((name) =>
     differences(left[name], right[name], path + JSON.stringify(name)),

@@ -1,5 +1,6 @@
 /** What a collection stores if its schema hides fields of an array's elements, or reads a clock. */
 
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { open } from "../../fixture.js";
 import { t } from "../../tap.js";
@@ -54,10 +55,34 @@ t.test("an element keeps its hidden fields, and no other element gets them", asy
   t.strictSame(await updated([plain, MILK], split), split([plain]), "an element without hidden fields can be split");
 });
 
+t.test("an element with an id, or without hidden fields, is what the schema has read", async (t) => {
+  const without = (gone: object) => (items: Item[]) => items.filter((item) => !isDeepStrictEqual(item, gone));
+  const cake = { sku: "cake", count: 1 };
+  t.strictSame(await updated([TEA, cake], without(cake)), [TEA]);
+  await app.put("lists/a", [
+    { id: 1, note: "x" },
+    { id: 2, note: "y" },
+  ]);
+  const lists = app.collection("lists", z.array(z.object({ id: z.number() })));
+  await lists.update("a", (list = []) => list.filter((item) => !isDeepStrictEqual(item, { id: 1 })));
+  t.strictSame((await app.get("lists/a")).value, [{ id: 2, note: "y" }]);
+});
+
+t.test("a schema that draws a random value is refused", async (t) => {
+  for (const draw of [() => crypto.randomUUID(), Math.random]) {
+    const users = app.collection(
+      "users",
+      z.object({}).transform(() => ({ salt: draw() })),
+    );
+    await t.rejects(users.put("ann", {}), { message: /would change its own output/ });
+  }
+});
+
 t.test("a schema that reads a clock is accepted whenever the clock ticks", async (t) => {
   for (const ticksAt of [1, 2, 3, 4, 5, 6, 7]) {
     let calls = 0;
-    const stamp = <T extends object>(doc: T) => ({ ...doc, at: Number(++calls > ticksAt) });
+    const now = Date.now();
+    const stamp = <T extends object>(doc: T) => ({ ...doc, at: now + Number(++calls > ticksAt) });
     const Doc = z.object({ price: z.number() });
     const docs = app.collection("docs", Doc.transform(stamp));
     await docs.put("a", { price: 1 });
