@@ -91,10 +91,3 @@ export function refusalOf(error: unknown, label: string, explained: Why | undefi
   const detail = named(label, asAyesError(error).message);
   return explained ?? { code: "store-refused", detail, ...because(reasonOf(error)) };
 }
-
-export const OUTDATED_SNAPSHOT: Why = {
-  code: "conflict",
-  detail:
-    "a read through the store, such as app.get(), took the snapshot of the transaction before the function took a lock",
-  next: "make that read before t.join, or wrap it in app.outside(() => ...)",
-};

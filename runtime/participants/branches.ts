@@ -17,7 +17,6 @@ import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
 import type { Coordinator } from "./coordinator.js";
 import { namedError, withTotalWait } from "./error-labels.js";
-import type { IsolationChoice, SqlBranches } from "./isolation-choice.js";
 import { keepAliveWhileStopped } from "./keep-alive.js";
 import { LastResource } from "./last-resource.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
@@ -37,7 +36,6 @@ const ISOLATIONS: readonly unknown[] = ["read uncommitted", "read committed", "r
 const OWN_TIMEOUT_MARGIN_MS = 400;
 
 type Begun = CustomBranch<unknown> | DecidingBranch<unknown>;
-/** `isolation` is the level that the function has named. */
 type Joined = { isolation: Isolation | undefined; begun: Promise<Begun> };
 
 /** The keys of a transaction, where they are rows in the participant `store`. */
@@ -54,8 +52,6 @@ export class Branches {
   isCrowdedOut = false;
   /** How long a branch may wait for a lock, if that is not the usual share of its deadline. */
   lockMs: number | undefined;
-  /** Has the level of a database that the function joins without naming one. */
-  levels: IsolationChoice | undefined;
   /** For each branch: when it has begun, and how long it had waited by then. */
   readonly #holds: { member: Member; since: number; waitedMs: number }[] = [];
   readonly #joined = new Map<string, Joined>();
@@ -75,8 +71,6 @@ export class Branches {
   #closedStore: string | undefined;
   /** For each participant that has failed to begin in every attempt so far: when the first of these attempts asked for it. */
   readonly #failingSince: Map<string, number>;
-  /** Whether an earlier attempt has queried rows under a lock that is younger than its snapshot. */
-  readonly #needsLateSnapshot: boolean;
   #stopKeepingAlive: (() => void) | undefined;
   #isOver = false;
   #isEnded = false;
@@ -89,7 +83,6 @@ export class Branches {
     this.coordinator = coordinator;
     this.#decider = last ? last.#decider : coordinator.defaultDecider;
     this.#failingSince = last ? last.#failingSince : new Map();
-    this.#needsLateSnapshot = last !== undefined && (last.#needsLateSnapshot || last.#hasOutdatedSnapshot);
     this.#leftMs = leftMs;
     this.txn = txn;
   }
@@ -126,7 +119,7 @@ export class Branches {
 
   /** Why the attempt cannot commit, even if the function catches the error. */
   get failure(): Why | undefined {
-    return this.#failure ?? (this.#hasOutdatedSnapshot ? errors.OUTDATED_SNAPSHOT : undefined);
+    return this.#failure;
   }
 
   /** Keeps the attempt from committing. The first reason counts. */
@@ -151,7 +144,7 @@ export class Branches {
     if (isolation !== undefined && !ISOLATIONS.includes(isolation)) {
       throw new AyesError("invalid", `isolation must be one of ${ISOLATIONS.join(", ")}, not ${describe(isolation)}`);
     }
-    const joined = this.#joined.get(name) ?? this.#begin(name, isolation, isolation ?? this.levels?.levelIn(name));
+    const joined = this.#joined.get(name) ?? this.#begin(name, isolation);
     if (isolation !== undefined && joined.isolation !== isolation) {
       throw errors.joinedBefore(this.coordinator.labelOf(name), joined.isolation);
     }
@@ -217,36 +210,19 @@ export class Branches {
     return [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? [branch.gate] : []));
   }
 
-  /** A database with a single writer is serializable at every level. */
-  get sqlBranches(): SqlBranches {
-    return [...this.#begun].flatMap(([name, branch]) => {
-      const isSingle = this.coordinator.known(name)?.decider?.keys?.isSingle;
-      const isOpen = !isSingle && this.#joined.get(name)?.isolation === undefined;
-      return branch instanceof AdapterBranch ? [{ name, branch, isOpen }] : [];
-    });
-  }
-
   /** The statements that have no answer yet. */
   get pending(): Promise<unknown>[] {
     return this.#isOver ? [] : this.#gates.flatMap((gate) => gate.pending);
   }
 
   /**
-   * Whether a read through the store may use the function's connections. It may not while a cursor occupies one. In InnoDB, the first read
-   * takes the snapshot, so the queries after a later lock would be outdated. The retry of such a function reads through the pool.
+   * Whether a read through the store may use the function's connections. It may not while a cursor occupies one. In InnoDB it would take
+   * the snapshot of the transaction, so that the queries after a later lock would be outdated.
    */
-  lendConnections(): boolean {
-    if (!this.isOpen || this.#gates.some(({ streams }) => streams.ending)) return false;
-    const unread = this.sqlBranches.filter(
-      ({ name, branch }) => this.coordinator.known(name)?.decider?.keys?.dialect?.latest && !branch.gate.rows.hasRead,
-    );
-    if (unread.length > 0 && (this.#needsLateSnapshot || !this.levels)) return false;
-    for (const { branch } of unread) branch.gate.rows.hasEarlySnapshot = true;
-    return true;
-  }
-
-  get #hasOutdatedSnapshot(): boolean {
-    return this.#gates.some(({ rows }) => rows.hasLockedAfterSnapshot && rows.hasRead);
+  get canLend(): boolean {
+    const isInnodb = (name: string): boolean =>
+      this.coordinator.known(name)?.decider?.keys?.dialect?.latest !== undefined;
+    return this.isOpen && !this.#gates.some(({ streams }) => streams.ending) && !this.#joined.keys().some(isInnodb);
   }
 
   get uses(): number {
@@ -352,12 +328,12 @@ export class Branches {
     });
   }
 
-  #begin(name: string, isolation: Isolation | undefined, level = isolation): Joined {
+  #begin(name: string, isolation: Isolation | undefined): Joined {
     const leftMs = this.#leftMs();
     // The branch times out a little before the function does, so that the error can name the participant.
     const spareMs = Math.min(200, leftMs / 4);
     const deadlineMs = Math.max(1, Math.floor(leftMs - spareMs));
-    const options = { deadlineMs, ...compact({ isolation: level, lockMs: this.lockMs }) };
+    const options = { deadlineMs, ...compact({ isolation, lockMs: this.lockMs }) };
     this.coordinator.begun(this.txn);
     const askedAt = performance.now();
     const begun = this.#open(name, options, deadlineMs + spareMs / 2).catch((error: unknown) => {

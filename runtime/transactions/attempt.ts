@@ -318,7 +318,7 @@ export class Attempt implements Transaction {
   /** The pool serves the read only if the function's connection cannot, as behind an open cursor, after a failed statement, or after the end. */
   async #readOnConnection(read: (branches?: Branches) => Promise<Snapshot>): Promise<Snapshot> {
     const { branches } = this.#enlisted;
-    if (!branches?.lendConnections()) return read();
+    if (!branches?.canLend) return read();
     try {
       return await this.#calls.track(read(branches));
     } catch (error) {
@@ -331,7 +331,7 @@ export class Attempt implements Transaction {
 
   /** The downloads of a read through the store, if they can use the function's connection. */
   get outerTraffic(): Promise<FileTraffic> | undefined {
-    return this.#enlisted.branches?.lendConnections() ? this.#stagings.traffic() : undefined;
+    return this.#enlisted.branches?.canLend ? this.#stagings.traffic() : undefined;
   }
 
   /** Adds to the reason of a failure which read through the store has caused it, if one has. */

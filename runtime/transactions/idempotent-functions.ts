@@ -8,7 +8,6 @@ import type { FunctionOptions, FunctionResult, TransactionFunction } from "../ap
 import { reservedId, transactionOf } from "../encoding/batch-ids.js";
 import { madeAt } from "../encoding/ids.js";
 import { type FunctionCall, functionRecord, idReused, RETENTION_MS } from "../engines/idempotency.js";
-import { wrapperOf } from "../participants/isolation-choice.js";
 import { describe } from "../support/json-shape.js";
 import { requireRecord } from "../validation/options.js";
 import { checkId } from "../validation/transactions.js";
@@ -76,7 +75,7 @@ type Named = FunctionOptions & { id: string; keepMs: number; call: FunctionCall;
 
 async function once<T>(run: Run, work: Work<T>, { id, keepMs, call, isOfHeader, ...options }: Named) {
   const key = functionRecord.keyOf(id);
-  const recording: Work<Found<T>> = async (t) => {
+  const ended = await run<Found<T>>(async (t) => {
     const earlier = await t.get(key);
     if (earlier.value instanceof Uint8Array)
       return { earlier, called: (await t.get(functionRecord.callKeyOf(id))).value ?? {} };
@@ -88,8 +87,8 @@ async function once<T>(run: Run, work: Work<T>, { id, keepMs, call, isOfHeader, 
     if (record instanceof Uint8Array) t.put(functionRecord.callKeyOf(id), call, expiry);
     // The first call gets what a repeated call will get.
     return { value: functionRecord.decode(record) as T };
-  };
-  return resultOf(id, await run(wrapperOf(work, recording), options), call);
+  }, options);
+  return resultOf(id, ended, call);
 }
 
 function resultOf<T>(id: string, ended: FunctionResult<Found<T>>, call: FunctionCall): FunctionResult<T> {

@@ -5,7 +5,6 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { AyesError } from "../api/errors.js";
-import { afterMicrotasks } from "../async/microtasks.js";
 import { currentScope, Scope } from "../async/nesting.js";
 import { type NoticingPromise, noticing } from "../async/noticing-promise.js";
 import type { Branches } from "../participants/branches.js";
@@ -79,6 +78,17 @@ export class PendingCalls {
     }
     for (const write of [...this.#failedWrites, ...(branches?.failedStatements ?? [])]) if (!write.isHeard) await write;
   }
+}
+
+/** A tick that a microtask has queued runs when no microtask is left. The immediate is for fake timers, which can hold ticks back. */
+function afterMicrotasks(): Promise<void> {
+  return new Promise((resolve) => {
+    const immediate = setImmediate(resolve);
+    process.nextTick(() => {
+      clearImmediate(immediate);
+      resolve();
+    });
+  });
 }
 
 export function returnedBefore(call: string): AyesError {

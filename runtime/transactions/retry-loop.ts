@@ -4,12 +4,11 @@
  */
 
 import { setImmediate } from "node:timers/promises";
-import { isHiddenKey } from "../../actors/data/key-order.js";
 import type { FolderCapabilities } from "../addons/folders/capabilities.js";
 import { FolderStagings } from "../addons/folders/staging.js";
 import type { JobSink } from "../addons/jobs/job-draft.js";
 import { AyesError, type Why } from "../api/errors.js";
-import type { Key, Operation } from "../api/operations.js";
+import type { Key } from "../api/operations.js";
 import type { Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../async/abort-signals.js";
@@ -20,7 +19,6 @@ import { shownKey } from "../encoding/user-keys.js";
 import type { Engine } from "../engines/engine.js";
 import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
 import { Branches } from "../participants/branches.js";
-import { IsolationChoice, RUN_AGAIN } from "../participants/isolation-choice.js";
 import type { Ended } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
@@ -64,8 +62,7 @@ export async function runFunction<T>(
   const folderStagings = new FolderStagings(deadline.moving);
   const turns = TurnTaking.forFunction(engine);
   const patienceMs = (serviceMs = 0): number => deadline.leftMs - reserveMs(settings.deadlineMs, serviceMs);
-  const levels = IsolationChoice.of(participants, work, settings.maxAttempts);
-  const shared: Shared = { ...parts, settings, deadline, patienceMs, turns, levels, budget: new BudgetShare() };
+  const shared: Shared = { ...parts, settings, deadline, patienceMs, turns, budget: new BudgetShare() };
   let branches: Branches | undefined;
   let expected = NOTHING;
   let last: { run: Run; result: FunctionResult<T> };
@@ -84,7 +81,8 @@ export async function runFunction<T>(
       if (attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate || !("why" in ended)) break;
       expected = run.reads;
       stagings.endAttempt();
-      await unlessAborted(signal, run.awaitRetry(ended.why, expected, pause), () => undefined);
+      const waiting = turns.wait(ended.why, expected.keys, pause, patienceMs(turns.serviceMs), expected.scans);
+      await unlessAborted(signal, waiting, () => undefined);
       if (run.isRetryPointless(attempts + 1)) break;
     }
   } finally {
@@ -113,7 +111,6 @@ export type Shared = {
   /** How much longer the function may wait for a turn or a retry. */
   patienceMs(serviceMs?: number): number;
   turns: TurnTaking;
-  levels: IsolationChoice | undefined;
   /** Counts the writes of an attempt until the next one begins. */
   budget: BudgetShare;
 };
@@ -141,7 +138,6 @@ class Run {
     this.#attempt = new Attempt(look, stagings, enlisted, named, expected, shared.budget);
     this.scope = new FunctionScope(shared, this.#attempt);
     const { branches } = enlisted;
-    if (branches) branches.levels = shared.levels;
     if (branches && branches.coordinator.members.length > 1) this.scope.txn = branches.txn;
     this.#attempt.jobDraft.sink = shared.jobs;
     this.#attempt.nested = shared.nested;
@@ -221,16 +217,13 @@ class Run {
       scope.end();
     };
     let value: T | typeof TIMED_OUT;
-    const [{ levels }, { branches }] = [this.#shared, this.#enlisted];
-    let refusal: Why | undefined;
+    let unstored: Why | undefined;
     try {
       value = await this.#shared.deadline.during(
         scope.run(async () => {
           if (this.#shared.turns.commit?.readsAhead) await attempt.readAhead();
           const worked = await work(attempt);
           await attempt.settle();
-          if (levels && branches?.isUsed) refusal = await levels.review(branches.sqlBranches, () => this.#writesBeside);
-          if (refusal) return worked;
           const waiting = this.#takeCommitTurn();
           if (waiting) await waiting;
           const writing = writeJobs(attempt, this.#shared, this.#enlisted.branches);
@@ -238,35 +231,22 @@ class Run {
           const settling = attempt.settle(false);
           if (settling) await settling;
           const storing = this.#stagings.store(() => (attempt.flaw ? [] : attempt.content.written));
-          if (storing) refusal = await storing;
+          if (storing) unstored = await storing;
           return worked;
         }),
         TIMED_OUT,
       );
-      if (value !== TIMED_OUT && refusal !== RUN_AGAIN) attempt.requireWritten();
+      if (value !== TIMED_OUT) attempt.requireWritten();
       end();
     } catch (error) {
       end();
-      const explained = attempt.flaw ?? branches?.explain(error);
-      const why = (branches && levels?.reviewFailed(branches.sqlBranches)) ?? explained;
+      const why = attempt.flaw ?? this.#enlisted.branches?.explain(error);
       if (why) return { why };
       throw error;
     }
     if (value === TIMED_OUT) return { why: lateAfter(this.#shared.settings, this.#enlisted.branches?.shortage) };
-    const why = attempt.flaw ?? refusal;
+    const why = attempt.flaw ?? unstored;
     return why ? { why } : { value };
-  }
-
-  /** Whether the function has written anything but rows. What Ayes records about a job or an id does not count. */
-  get #writesBeside(): boolean {
-    const { content, jobDraft } = this.#attempt;
-    const isOfUser = (one: Operation): boolean =>
-      !("key" in one && typeof one.key === "string" && isHiddenKey(one.key));
-    return (
-      jobDraft.hasRequests ||
-      this.#enlisted.folders.used.some(({ writes }) => writes.size > 0) ||
-      content.written.some(isOfUser)
-    );
   }
 
   /** Without keys and jobs, Ayes reads nothing in the function's database. */
@@ -308,12 +288,6 @@ class Run {
       turns.distrust();
       throw error;
     }
-  }
-
-  /** Waits until the function may run again. */
-  awaitRetry(why: Why, { keys, scans }: Wanted, pauseMs: number): Promise<void> {
-    const { turns, levels, patienceMs } = this.#shared;
-    return turns.wait(why, keys, pauseMs, patienceMs(turns.serviceMs), scans, levels?.turnAfter(why));
   }
 
   /** Runs the work for after the commit, if there is any. */

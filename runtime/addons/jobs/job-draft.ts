@@ -75,13 +75,6 @@ export class JobDraft {
     return this.#changes.length === this.#undone.size;
   }
 
-  /** Whether the function itself has sent or cancelled a job. */
-  get hasRequests(): boolean {
-    return this.#changes.some(
-      (change) => (change.kind === "send" || change.kind === "cancel") && !this.#undone.has(change),
-    );
-  }
-
   /** The changes that the engine must commit as rows. */
   get rows(): readonly JobChange[] {
     return this.#rows;

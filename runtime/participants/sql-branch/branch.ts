@@ -28,9 +28,6 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
   /** What the branch has left in the database. It may be called only after an abort. */
   keptWrites?(): KeptWrites | undefined;
 
-  /** Whether the branch must not be made serializable, for a reason that its statements do not show. */
-  needsOwnLevel?(): Promise<boolean>;
-
   /** Sends a statement that has no effect, for a database that ends idle transactions. */
   protected heartbeat?(): Promise<unknown>;
 

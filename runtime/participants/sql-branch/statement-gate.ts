@@ -9,7 +9,6 @@ import { handled } from "../../async/handled-promises.js";
 import type { NoticingPromise } from "../../async/noticing-promise.js";
 import { causesOf } from "../error-causes.js";
 import { OpenStreams } from "./open-streams.js";
-import { RowUse } from "./row-use.js";
 import { Savepoints } from "./savepoints.js";
 import { UndoLog } from "./undo-log.js";
 
@@ -20,7 +19,6 @@ const VALUE = "\0";
 
 export class Gate {
   readonly undoLog: UndoLog;
-  readonly rows: RowUse;
   readonly streams: OpenStreams = new OpenStreams();
   /** Is filled for a database whose transaction can still commit after a statement has failed. */
   readonly failedStatements: NoticingPromise<unknown>[] = [];
@@ -43,7 +41,6 @@ export class Gate {
   constructor(tokens: RegExp) {
     this.#savepoints = new Savepoints(tokens);
     this.undoLog = new UndoLog(tokens);
-    this.rows = new RowUse(tokens);
   }
 
   /** How many statements of the function have passed. */
@@ -141,7 +138,6 @@ export class Gate {
     if (this.#admitted.has(text)) return text;
     const rewritten = this.prepare(text);
     this.undoLog.observe(rewritten);
-    this.rows.observe(text);
     return rewritten;
   }
 

@@ -1,13 +1,12 @@
 /** Follows the savepoints of a transaction, so that a rollback also undoes what Ayes holds in memory until the commit, such as keys and jobs. */
 
-import { currentScope } from "../../async/nesting.js";
-import { type Block, isPartOf, SavepointCode } from "./savepoint-code.js";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { statementsIn } from "./savepoints.js";
 
 const SUSPECT = /\b(?:savepoint|release|rollback)\b/i;
 /** The statements in a block of MariaDB need not run. */
 const BLOCK = /^\s*begin\s+not\s+atomic\b/i;
-const WRITES = /^\s*(?:insert|update|delete|merge|replace)\b/i;
+const WRITES = /^\s*(?:with\b.*[()]\s*)?(?:insert|update|delete|merge|replace)\b(?!\s*\()/is;
 const COMMAND = /^(savepoint|release|rollback(?:\s+(?:work|transaction))?\s+to)\b\s*(?:savepoint\b\s*)?(.+)$/is;
 
 /** Registers how to undo a change in memory. See `UndoLog.add`. */
@@ -15,20 +14,25 @@ export type OnRollback = (undo: () => void) => void;
 
 type Work = (inner: object) => unknown;
 /**
- * `block` is the code of the savepoint, as soon as that is known. `isShared` says that calls of `t` were under way at a SAVEPOINT statement.
- * Their code may continue in the same turn as the code of the savepoint.
+ * The callback of a nested transaction. It `isOpenEnded` if it has returned no promise, so that other code goes on with the savepoint.
+ * `isAnnounced` says that the library has not called it yet.
  */
+type Block = { readonly parent: Block | undefined; isAnnounced: boolean; isOpenEnded: boolean };
+/** `isShared` says that calls of `t` were under way when the savepoint began. Without a `block`, a later change may then belong to other code. */
 type Mark = { start: number; block: Block | undefined; isShared: boolean };
 type Savepoint = Mark & { name: string };
+/** A change of rows has no `undo`, because the database undoes it. */
+type Change = { undo: (() => void) | undefined; block: Block | undefined };
 
-const ignore = (): void => {};
+const blocks = new AsyncLocalStorage<Block>();
+
+function isPartOf(inner: Block | undefined, outer: Block): boolean {
+  return inner !== undefined && (inner === outer || isPartOf(inner.parent, outer));
+}
 
 export class UndoLog {
   readonly #tokens: RegExp;
-  readonly #code = new SavepointCode();
-  readonly #undos: { undo: () => void; block: Block | undefined }[] = [];
-  /** The block of a nested transaction whose library is going to send a SAVEPOINT statement. */
-  readonly #announced = new WeakSet<Block>();
+  readonly #undos: Change[] = [];
   readonly #open: Savepoint[] = [];
   /** The savepoints that the latest statement has released. */
   #released: Savepoint[] = [];
@@ -45,13 +49,13 @@ export class UndoLog {
   }
 
   /** Calls `undo` if the transaction is rolled back to a savepoint that exists now. The latest is called first. */
-  add(undo: () => void): void {
-    if (this.#isMarked) this.#undos.push({ undo, block: this.#code.current });
+  add(undo: Change["undo"]): void {
+    if (this.#isMarked) this.#undos.push({ undo, block: blocks.getStore() });
   }
 
   /** For the start of a nested transaction's callback. Returns a function that undoes everything that is added from now on. */
   mark(): () => void {
-    const mark = this.#mark(this.#code.current);
+    const mark = this.#mark(blocks.getStore());
     return () => this.#rollBack(mark);
   }
 
@@ -61,32 +65,28 @@ export class UndoLog {
 
   #mark(block: Block | undefined): Mark {
     this.#isMarked = true;
-    return { start: this.#undos.length, block, isShared: !block && this.isBusy() };
+    return { start: this.#undos.length, block, isShared: this.isBusy() };
   }
 
   #rollBack({ start, block, isShared }: Mark): void {
     for (const change of this.#undos.splice(start).reverse()) {
-      this.isAmbiguous ||= isShared || (block !== undefined && !isPartOf(change.block, block));
-      change.undo();
+      const hasCallback = block !== undefined && !block.isOpenEnded;
+      this.isAmbiguous ||= hasCallback ? !isPartOf(change.block, block) : isShared && change.undo !== undefined;
+      change.undo?.();
     }
   }
 
   /** For a savepoint that the database has already confirmed, at the start of its callback. */
   noteSavepoint(name: string): void {
-    this.#open.push({ ...this.#mark(this.#code.current), name });
+    this.#open.push({ ...this.#mark(blocks.getStore()), name });
   }
 
   /** Returns what to call when the latest statement is answered. The code of a nested transaction begins only then. */
   expectAnswer(): () => void {
-    if (this.#open.length === 0) return ignore;
-    const [opening, sender, scope] = [this.#opening.splice(0), this.#code.current, currentScope()];
-    const block = opening.length > 0 ? { parent: sender, hasCallback: false } : sender;
+    const opening = this.#opening.splice(0);
     return () => {
-      const isFollowed = block?.hasCallback === false && this.#code.resume(block, scope);
-      for (const mark of opening) {
-        if (isFollowed) mark.block = block;
-        mark.isShared ||= this.isBusy() || this.#undos.length > mark.start;
-      }
+      for (const mark of opening)
+        mark.isShared ||= this.isBusy() || this.#undos.slice(mark.start).some(({ undo }) => undo);
     };
   }
 
@@ -94,9 +94,7 @@ export class UndoLog {
   observe(text: string): void {
     this.#released.length = 0;
     this.#opening.length = 0;
-    this.#code.suspend();
-    // The database undoes the statement, but it may be one of parallel code.
-    if (this.#isMarked && WRITES.test(text)) this.add(ignore);
+    if (this.#isMarked && WRITES.test(text)) this.add(undefined);
     if (!SUSPECT.test(text) || BLOCK.test(text)) return;
     for (const { bare } of statementsIn(text, this.#tokens)) {
       const [, verb, name] = COMMAND.exec(bare.trim().toLowerCase()) ?? [];
@@ -111,16 +109,14 @@ export class UndoLog {
 
   /** Starts a nested transaction with `begin`, and tells its callback `work` from parallel code. The library rolls back with a statement. */
   enclose(begin: (work: Work) => unknown, work: Work): unknown {
-    const block = { parent: this.#code.current, hasCallback: true };
-    this.#announced.add(block);
-    return this.#code.run(block, () =>
-      begin((inner) => {
-        this.#announced.delete(block);
-        // An ORM's nested transaction can consist of one of its driver.
-        const { current } = this.#code;
-        return this.#code.run(current && isPartOf(current, block) ? current : block, () => work(inner));
-      }),
-    );
+    const block: Block = { parent: blocks.getStore(), isAnnounced: true, isOpenEnded: false };
+    return blocks.run(block, begin, (inner) => {
+      block.isAnnounced = false;
+      // An ORM's nested transaction can consist of one of its driver.
+      const answer = isPartOf(blocks.getStore(), block) ? work(inner) : blocks.run(block, work, inner);
+      block.isOpenEnded = typeof Object(answer).then !== "function";
+      return answer;
+    });
   }
 
   /** For a library whose savepoints bypass `observe`. `begin` starts a nested transaction, and fails if that is rolled back. */
@@ -139,10 +135,10 @@ export class UndoLog {
 
   #follow(verb: string, name: string): void {
     if (verb === "savepoint") {
-      const { current } = this.#code;
-      const savepoint = { ...this.#mark(current && this.#announced.has(current) ? current : undefined), name };
+      const block = blocks.getStore();
+      const savepoint = { ...this.#mark(block?.isAnnounced ? block : undefined), name };
       this.#open.push(savepoint);
-      if (!savepoint.block) this.#opening.push(savepoint);
+      this.#opening.push(savepoint);
       return;
     }
     const index = this.#open.findLastIndex((savepoint) => savepoint.name === name);

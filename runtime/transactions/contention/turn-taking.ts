@@ -23,7 +23,6 @@ import { isFileOperation } from "../../validation/file-operations.js";
 import { checkKey } from "../../validation/keys.js";
 import type { Wanted } from "../read-set.js";
 import { CommitTurn } from "./commit-turn.js";
-import { type RowQueue, RowTurn } from "./row-turn.js";
 
 /** Turns in the program that has the cluster open pass on what a function has written, which need not be read then. */
 type OwnTurns = Pick<TurnService, "left" | "distrust" | "end">;
@@ -65,7 +64,6 @@ export class TurnTaking {
   #leaves: ReadResult | undefined;
   /** The key of which it has taken over what another function has left. */
   #found: string | undefined;
-  #rows: RowTurn | undefined;
   #failure: Failure;
   #hasLeft = false;
 
@@ -145,7 +143,7 @@ export class TurnTaking {
 
   /**
    * Waits until the function may run again: for its turn, or for this time if there is none to wait for. `keys` and `scans`
-   * are what it has read: its commit checks them. `rows` names the queue for a conflict on rows.
+   * are what it has read: its commit checks them.
    */
   async wait(
     why: Why,
@@ -153,18 +151,10 @@ export class TurnTaking {
     pause: number,
     patienceMs: number,
     scans: Wanted["scans"] = [],
-    rows?: RowQueue,
   ): Promise<void> {
     this.commit?.note(why);
     this.#ranges = rangesByName(scans);
     const [read, lost] = [[...keys, ...this.#ranges.keys()], this.#lostBy(why)];
-    // It has one kind of turn at a time, so that two functions cannot wait for each other.
-    if (rows && lost.length === 0) {
-      this.end();
-      this.#rows ??= new RowTurn(rows);
-      return this.#rows.take(pause, patienceMs);
-    }
-    this.#rows?.end();
     if (lost.length === 0) return void (await sleep(pause));
     if (this.#areLocal && !this.#lock) await sleep(pause);
     if (why !== this.#refusal) for (const key of lost) this.#hot.add(key);
@@ -207,7 +197,6 @@ export class TurnTaking {
   /** Ends it for good: also a turn that comes when nobody waits for it any more. */
   leave(): void {
     this.#hasLeft = true;
-    this.#rows?.end();
     this.end();
   }
 

@@ -1,4 +1,4 @@
-/** A read through the store uses the connection of the transaction function. */
+/** A read through the store uses the connection of the transaction function, where that changes nothing for its queries. */
 
 import { deferred } from "../../../runtime/async/deferred.js";
 import { join } from "../../fixture.js";
@@ -30,54 +30,56 @@ async function checkLockAfterRead(t: Test, app: App, database: Database): Promis
 }
 
 for (const kind of KINDS) {
-  t.test(`${kind}: a pool of one connection is enough`, { skip: SKIP[kind] }, async (t) => {
-    const server = await startSqlServer(t, kind);
-    const database = await server.database();
-    const app = await appOn(t, database, kind === "PostgreSQL" ? { max: 1 } : { connectionLimit: 1 });
-    await app.put("flags/gift/wrap", true);
-    await app.files.write("terms", "x".repeat(300_000));
-    const seen = await app.transaction(async (tx) => {
-      await (await tx.join("db")).query("select 1");
-      tx.put("order", 1);
-      return [
-        (await app.get("flags/gift/wrap")).value,
-        await app.keys("flags/"),
-        (await app.collection("flags").scan()).entries.length,
-        (await (await app.files.read("terms")).text()).length,
-      ];
-    });
-    t.strictSame(seen, [true, ["flags/gift/wrap"], 1, 300_000]);
-
-    const roomy = await appOn(t, database);
-    await checkLockAfterRead(t, roomy, database);
-    if (kind !== "PostgreSQL") return;
-
-    const afterFailure = await roomy.transaction(async (tx) => {
-      const db = await tx.join("db");
-      await db.query("savepoint risky");
-      await db.query("select 1 / 0").catch(() => undefined);
-      const { value } = await roomy.get("order");
-      await db.query("rollback to risky");
-      return value;
-    });
-    t.equal(afterFailure, 1, "the pool serves a read after a failed statement");
-    const late = deferred<{ value: unknown }>();
-    const failing = roomy.transaction(async (tx) => {
-      await tx.join("db");
-      roomy.get("order").then(late.resolve, late.reject);
-      throw new Error("no stock");
-    });
-    await t.rejects(failing, { message: "no stock" });
-    t.match(await late.promise, { value: 1 }, "a read outlasts its function");
-
-    await using two = await join({ db: database.store({}, true), billing: (await server.database()).store({}, true) });
-    const bill = (read: () => Promise<unknown>) => two.transaction((tx) => tx.join("billing").then(read));
-    await t.rejects(
-      bill(() => two.get("order")),
-      { code: "invalid", message: /app\.get\(\).*app\.outside/ },
-    );
-    t.match(await bill(() => two.outside(() => two.get("order"))), { outcome: "committed", value: { value: 1 } });
-    const writing = two.transaction((tx) => tx.join("billing").then(() => tx.put("order", 2)));
-    await t.rejects(writing, { message: contains("only one database can decide") });
+  t.test(`${kind}: a read through the store outdates no later query`, { skip: SKIP[kind] }, async (t) => {
+    const database = await (await startSqlServer(t, kind)).database();
+    await checkLockAfterRead(t, await appOn(t, database), database);
   });
 }
+
+t.test("PostgreSQL: a pool of one connection is enough", { skip: SKIP.PostgreSQL }, async (t) => {
+  const server = await startSqlServer(t, "PostgreSQL");
+  const database = await server.database();
+  const app = await appOn(t, database, { max: 1 });
+  await app.put("flags/gift/wrap", true);
+  await app.files.write("terms", "x".repeat(300_000));
+  const seen = await app.transaction(async (tx) => {
+    await (await tx.join("db")).query("select 1");
+    tx.put("order", 1);
+    return [
+      (await app.get("flags/gift/wrap")).value,
+      await app.keys("flags/"),
+      (await app.collection("flags").scan()).entries.length,
+      (await (await app.files.read("terms")).text()).length,
+    ];
+  });
+  t.strictSame(seen, [true, ["flags/gift/wrap"], 1, 300_000]);
+
+  const roomy = await appOn(t, database);
+  const afterFailure = await roomy.transaction(async (tx) => {
+    const db = await tx.join("db");
+    await db.query("savepoint risky");
+    await db.query("select 1 / 0").catch(() => undefined);
+    const { value } = await roomy.get("order");
+    await db.query("rollback to risky");
+    return value;
+  });
+  t.equal(afterFailure, 1, "the pool serves a read after a failed statement");
+  const late = deferred<{ value: unknown }>();
+  const failing = roomy.transaction(async (tx) => {
+    await tx.join("db");
+    roomy.get("order").then(late.resolve, late.reject);
+    throw new Error("no stock");
+  });
+  await t.rejects(failing, { message: "no stock" });
+  t.match(await late.promise, { value: 1 }, "a read outlasts its function");
+
+  await using two = await join({ db: database.store({}, true), billing: (await server.database()).store({}, true) });
+  const bill = (read: () => Promise<unknown>) => two.transaction((tx) => tx.join("billing").then(read));
+  await t.rejects(
+    bill(() => two.get("order")),
+    { code: "invalid", message: /app\.get\(\).*app\.outside/ },
+  );
+  t.match(await bill(() => two.outside(() => two.get("order"))), { outcome: "committed", value: { value: 1 } });
+  const writing = two.transaction((tx) => tx.join("billing").then(() => tx.put("order", 2)));
+  await t.rejects(writing, { message: contains("only one database can decide") });
+});

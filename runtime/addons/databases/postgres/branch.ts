@@ -9,7 +9,6 @@ import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import type { Vote } from "../../../participants/vote.js";
 import { type Begun, HEARTBEAT, rowsOf, type Session, UNREPLICATED } from "./connection.js";
 import { isRefusal, requireIntact, stateOf } from "./errors.js";
-import { needsOwnLevel } from "./hidden-locks.js";
 import { finish, hold, letGo, ownerOf, prepare } from "./prepared-transactions.js";
 import { refusedIn, throwRefusal } from "./refusals.js";
 import { finishIn } from "./session/finishing.js";
@@ -56,10 +55,6 @@ export class PostgresBranch<Handle> extends PreparingBranch<Handle> implements C
 
   async ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     return rowsOf(await requireIntact(this.#own.ask(statements, true), this.#session).catch(throwRefusal));
-  }
-
-  override needsOwnLevel(): Promise<boolean> {
-    return needsOwnLevel(this);
   }
 
   protected override heartbeat(): Promise<unknown> {

@@ -10,7 +10,6 @@ import type { Row } from "../../../participants/sql-branch/key-branch.js";
 import { type Answer, type Begun, FLUSHED, HEARTBEAT, rowsOf, type Session } from "./connection.js";
 import { asOneText } from "./dialect.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./errors.js";
-import { needsOwnLevel } from "./hidden-locks.js";
 import { refusedIn, throwRefusal } from "./refusals.js";
 import { mayBeUnreplicated } from "./session/finishing.js";
 import { OwnStatements } from "./session/own-statements.js";
@@ -80,10 +79,6 @@ export class PostgresDecidingBranch<Handle>
 
   async ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     return rowsOf(await requireIntact(this.#own.ask(statements), this.#session).catch(throwRefusal));
-  }
-
-  override needsOwnLevel(): Promise<boolean> {
-    return needsOwnLevel(this);
   }
 
   protected override heartbeat(): Promise<unknown> {

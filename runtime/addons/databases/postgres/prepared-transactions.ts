@@ -5,7 +5,7 @@ import { type NamedBranch, nameOf } from "../branch-name.js";
 import { HAS_STANDBY, onPrimary } from "./connection.js";
 
 /** Marks our advisory locks: "ayes" in ASCII. */
-export const OURS = 0x61796573;
+const OURS = 0x61796573;
 
 /** Has a connection hold the lock of its number, once, as long as it lives. */
 export function hold(connection: number): string {

@@ -7,7 +7,6 @@ import type { ReturningStore, StoreFunction, StoreFunctionOptions, StoreTransact
 import type { FunctionResult } from "../../../api/transactions.js";
 import { currentScope } from "../../../async/nesting.js";
 import { decodePayload, withoutTags } from "../../../encoding/payloads.js";
-import { wrapperOf } from "../../../participants/isolation-choice.js";
 import { CANCELLED_BY_HANDLER } from "../../../support/job-reasons.js";
 import { messageOf, reportOf } from "../../../support/thrown-values.js";
 import { parsedBy } from "../../../validation/schemas.js";
@@ -290,14 +289,13 @@ export class RunningJob {
 
   /** A step that began before `job.fail()` may still commit, and is then undone like the others. */
   async #commitStep<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T> {
-    const holding = async (t: StoreTransaction): Promise<T> => {
+    const ended = await this.#context.keys.transaction(async (t) => {
       if (this.#lease !== "held" || !this.#settle) this.#abortUnlessRunning(t);
       draftOf(t).addFirst({ kind: "hold", job: this.claimed });
       const value = await work(t);
       if (currentScope()?.onFinal) t.abort(ENDED);
       return value;
-    };
-    const ended = await this.#context.keys.transaction(wrapperOf(work, holding), options);
+    }, options);
     if (ended.outcome === "committed") return ended.value;
     if (reasonOf(ended.why) === "lease-lost" && this.#settle && this.#transactions.length === 0) this.noteFenced();
     throw AyesError.ofResult(ended);
@@ -333,7 +331,7 @@ export class RunningJob {
       this.#committing.add(running);
       return value;
     };
-    running = keys.transaction(wrapperOf(work, completing), options);
+    running = keys.transaction(completing, options);
     try {
       const ended = await running;
       if (ended.outcome === "committed") [this.#lease, this.#result] = ["completed", ended.value];

@@ -100,6 +100,48 @@ describe.skipIf(NO_POSTGRES)("nested transactions", { timeout: TIMEOUT_MS }, () 
     );
   });
 
+  test("a savepoint without a callback owns everything until its end", async () => {
+    const database = await createDatabase(ORDERS);
+    const client = knex({ client: "pg", connection: database.url });
+    onTestFinished(() => client.destroy());
+    await using app = await join({ db: postgres(client) });
+    await app.transaction(async (t) => {
+      const db = await t.join("db");
+      const nested = await db.transaction();
+      await nested("orders").insert({ id: "a", item: "tea" });
+      t.put("a", 1);
+      await nested.rollback();
+      const logged = (text: string) => db.raw(text).then(() => sleep(1));
+      await logged("savepoint mine");
+      await logged("insert into orders values ('b', 'tea')");
+      t.put("b", 1);
+      await logged("rollback to savepoint mine");
+      t.put("c", 1);
+    });
+    expect([await app.keys(""), await database.query("select id from orders")]).toEqual([["c"], []]);
+  });
+
+  test("a rollback drops no row of parallel code", async () => {
+    const client = knex({ client: "pg", connection: (await createDatabase(ORDERS)).url });
+    onTestFinished(() => client.destroy());
+    await using app = await join({ db: postgres(client) });
+    const insert = "insert into orders values ('a', 'tea')";
+    for (const text of [insert, `with one as (select 1) ${insert}`]) {
+      const ending = app.transaction(async (t) => {
+        const db = await t.join("db");
+        const begun = Promise.withResolvers<void>();
+        const parallel = begun.promise.then(() => db.raw(text));
+        const nested = db.transaction(async () => {
+          begun.resolve();
+          await parallel;
+          throw new Error("inner failure");
+        });
+        await expect(nested).rejects.toThrow("inner failure");
+      });
+      await expect(ending).rejects.toThrow("in parallel");
+    }
+  });
+
   test("Kysely has none", async () => {
     const pool = new Pool({ connectionString: (await createDatabase()).url });
     onTestFinished(() => pool.end());

@@ -91,7 +91,7 @@ export class GuardedConnection {
     const verb = Object.hasOwn(VERBS, method) ? VERBS[method] : undefined;
     const [asked, ...more] = verb === undefined ? given : [verb, ...given];
     const isQuery = verb !== undefined || QUERIES.includes(method);
-    this.#inspect(method, asked);
+    this.#requireHarmless(method, asked);
     if (!FORMS.includes(String(method))) this.warnings.noteStatement(textOf(asked));
     if (this.#writes === "nothing" && !FORMS.includes(String(method))) this.#begin(isQuery ? textOf(asked) : undefined);
     const driver = Reflect.get(form, verb === undefined ? method : "query", form);
@@ -103,14 +103,13 @@ export class GuardedConnection {
     return noticing(answer, this.gate.failedStatements);
   };
 
-  /** Notes what a call does with rows, and throws if it would end the transaction. Only `query` and `execute` turn a verb into a savepoint. */
-  #inspect(method: PropertyKey, asked: unknown): void {
+  /** Throws for a call that would end the transaction. Only `query` and `execute` turn a verb into a savepoint. */
+  #requireHarmless(method: PropertyKey, asked: unknown): void {
     if (RESETS.includes(method)) throw endsTransaction(method);
     // The driver itself reports a file that cannot be read.
     if (method === "importFile") this.#examine?.(tryOr("", () => readFileSync(Object(asked).file, "utf8")));
     const text = SENDS.includes(method) ? textOf(asked) : undefined;
     if (text !== undefined && !(QUERIES.includes(method) && VERB.test(text))) this.#examine?.(text);
-    if (text !== undefined) this.gate.rows.observe(text, method === "prepare");
   }
 
   /** mariadb answers with a stream, and mysql2 with a query that can become one. */

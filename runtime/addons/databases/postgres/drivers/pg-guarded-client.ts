@@ -79,9 +79,7 @@ export class GuardedClient<Handle extends object> {
 
   #passed(asked: unknown): unknown {
     if (typeof asked === "string") return this.#gate.pass(asked);
-    const { text, cursor } = (asked ?? {}) as { text?: unknown; cursor?: { text?: unknown } };
-    // pg-query-stream keeps its text in a cursor.
-    if (typeof cursor?.text === "string") this.#gate.rows.observe(cursor.text);
+    const { text } = (asked ?? {}) as { text?: unknown };
     if (typeof text !== "string") return asked;
     const rewritten = this.#gate.pass(text);
     if (rewritten === text) return asked;

@@ -33,7 +33,7 @@ type Pending = {
 };
 type Request = { modelName?: string; action: string; args?: unknown; transaction?: { id?: unknown } };
 
-export const WRITES = /^(?:create|update|upsert|delete)/;
+const WRITES = /^(?:create|update|upsert|delete)/;
 
 const pending = new AsyncLocalStorage<Pending>();
 const watchedHandlers = new WeakSet<object>();

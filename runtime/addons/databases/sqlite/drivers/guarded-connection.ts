@@ -151,8 +151,6 @@ export class GuardedConnection {
       // Some errors end the transaction. What follows would commit by itself, and is refused.
       if (isIdle(this.#db)) this.gate.lose(error);
       throw error;
-    } finally {
-      this.gate.undoLog.expectAnswer()();
     }
   }
 }

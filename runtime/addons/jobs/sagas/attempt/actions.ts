@@ -6,7 +6,6 @@ import type { StoreTransaction } from "../../../../api/store.js";
 import { Semaphore } from "../../../../async/semaphore.js";
 import { encodePayload } from "../../../../encoding/payloads.js";
 import type { Branches } from "../../../../participants/branches.js";
-import { wrapperOf } from "../../../../participants/isolation-choice.js";
 import { isInstance, messageOf, reportOf } from "../../../../support/thrown-values.js";
 import { pendingTxn } from "../../commits/pending-commits.js";
 import { settledResult } from "../../job-draft.js";
@@ -117,7 +116,7 @@ export class Actions {
       return journal.write(t, { ...journal.settled(reached, "done"), error: undefined, txn, pivot }, { value, undo });
     };
     try {
-      return await journal.commit(wrapperOf(work, run), options);
+      return await journal.commit(run, options);
     } catch (error) {
       // Only the next attempt of the job can see whether the step has committed.
       if (isInstance(error, AyesError) && error.outcome === "unknown") journal.interrupt(error);

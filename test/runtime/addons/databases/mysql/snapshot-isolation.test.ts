@@ -10,8 +10,6 @@ import { t } from "../../../../tap.js";
 const QUIET = { aborts: "throw", log: () => undefined } as const;
 const ROW_CHANGED = /Record has changed since last read in table .stock/;
 const READ = "select amount from stock";
-/** The level at which a plain read takes a snapshot. */
-const SNAPSHOT = { isolation: "repeatable read" } as const;
 
 t.test("MariaDB", { skip: SKIP.MariaDB }, async (t) => {
   const server = await startSqlServer(t, "MariaDB", { innodb_snapshot_isolation: "ON" });
@@ -31,7 +29,7 @@ t.test("MariaDB", { skip: SKIP.MariaDB }, async (t) => {
       );
       await app.transaction(async (tx) => {
         runs += 1;
-        await (await tx.join("db", SNAPSHOT)).query(READ);
+        await (await tx.join("db")).query(READ);
         hasRead.resolve();
         await rival;
         tx.add("visits", 1);
@@ -41,7 +39,7 @@ t.test("MariaDB", { skip: SKIP.MariaDB }, async (t) => {
 
       runs = 0;
       await app.transaction(async (tx) => {
-        const db = await tx.join("db", SNAPSHOT);
+        const db = await tx.join("db");
         await db.query(READ);
         await tx.get("visits");
         if (++runs === 1) await database.query("update stock set amount = amount + 1");
