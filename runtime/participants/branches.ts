@@ -216,13 +216,18 @@ export class Branches {
   }
 
   /**
-   * Whether a read through the store may use the function's connections. It may not while a cursor occupies one. In InnoDB it would take
-   * the snapshot of the transaction, so that the queries after a later lock would be outdated.
+   * Whether a read through the store may use the function's connections. It may not while a cursor occupies one, or where a failure or a
+   * rollback could meet it. Nor may it take a snapshot, as it would in InnoDB, because the queries after a later lock would be outdated.
    */
   get canLend(): boolean {
-    const isInnodb = (name: string): boolean =>
-      this.coordinator.known(name)?.decider?.keys?.dialect?.latest !== undefined;
-    return this.isOpen && !this.#gates.some(({ streams }) => streams.ending) && !this.#joined.keys().some(isInnodb);
+    const isFit = ([name, { isolation }]: [string, Joined]): boolean => {
+      const [keys, branch] = [this.coordinator.known(name)?.decider?.keys, this.#begun.get(name)];
+      if (!(branch instanceof AdapterBranch)) return true;
+      const { streams, failure, undoLog } = branch.gate;
+      const usesSnapshot = keys?.dialect?.latest !== undefined || isolation?.startsWith("read ") === false;
+      return !streams.ending && (keys?.isSingle || !(usesSnapshot || failure || undoLog.isMarked));
+    };
+    return this.isOpen && this.#joined.entries().every(isFit);
   }
 
   get uses(): number {

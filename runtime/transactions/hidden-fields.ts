@@ -87,12 +87,9 @@ export class HiddenFields {
   #heirOf({ seen, stored }: Origin, all: unknown[]): unknown {
     const same = all.filter((element) => isDeepStrictEqual(Object(element).id, Object(seen).id));
     if (same.length < 2 || isDeepStrictEqual(seen, stored)) return same[0];
-    const changes = (element: unknown): number =>
-      this.#received.has(element) ? -1 : differences(element, seen).length;
-    const [first, second] = same
-      .map((element) => ({ element, count: changes(element) }))
-      .sort((a, b) => a.count - b.count);
-    if (!first || first.count <= 0 || first.count !== second?.count) return first?.element;
+    const kept =
+      same.find((element) => this.#received.has(element)) ?? same.find((one) => isDeepStrictEqual(one, seen));
+    if (kept) return kept;
     throw new AyesError(
       "invalid",
       "the update has made several elements of one that has hidden fields, and Ayes cannot tell which keeps them. Nothing was written",

@@ -15,11 +15,11 @@ export type OnRollback = (undo: () => void) => void;
 type Work = (inner: object) => unknown;
 /**
  * The callback of a nested transaction. It `isOpenEnded` if it has returned no promise, so that other code goes on with the savepoint.
- * `isAnnounced` says that the library has not called it yet.
+ * `isAnnounced` says that the library has not called it yet. `start` is the number of changes when the nested transaction was asked for.
  */
-type Block = { readonly parent: Block | undefined; isAnnounced: boolean; isOpenEnded: boolean };
+type Block = { readonly parent: Block | undefined; readonly start: number; isAnnounced: boolean; isOpenEnded: boolean };
 /** `isShared` says that calls of `t` were under way when the savepoint began. Without a `block`, a later change may then belong to other code. */
-type Mark = { start: number; block: Block | undefined; isShared: boolean };
+type Mark = { start: number; block: Block | undefined; isShared: boolean; isSeen?: true };
 type Savepoint = Mark & { name: string };
 /** A change of rows has no `undo`, because the database undoes it. */
 type Change = { undo: (() => void) | undefined; block: Block | undefined };
@@ -38,7 +38,8 @@ export class UndoLog {
   #released: Savepoint[] = [];
   /** The savepoints that the latest statement begins. */
   readonly #opening: Savepoint[] = [];
-  #isMarked = false;
+  /** Whether the transaction has had a savepoint. */
+  isMarked = false;
   /** Whether a call of `t` is pending. */
   isBusy = (): boolean => false;
   /** Whether a rollback has met a change that may not belong to its savepoint. */
@@ -50,7 +51,7 @@ export class UndoLog {
 
   /** Calls `undo` if the transaction is rolled back to a savepoint that exists now. The latest is called first. */
   add(undo: Change["undo"]): void {
-    if (this.#isMarked) this.#undos.push({ undo, block: blocks.getStore() });
+    if (this.isMarked) this.#undos.push({ undo, block: blocks.getStore() });
   }
 
   /** For the start of a nested transaction's callback. Returns a function that undoes everything that is added from now on. */
@@ -64,13 +65,15 @@ export class UndoLog {
   }
 
   #mark(block: Block | undefined): Mark {
-    this.#isMarked = true;
+    this.isMarked = true;
     return { start: this.#undos.length, block, isShared: this.isBusy() };
   }
 
-  #rollBack({ start, block, isShared }: Mark): void {
+  #rollBack({ start, block, isShared, isSeen }: Mark): void {
+    const hasCallback = block !== undefined && !block.isOpenEnded;
+    // Some libraries send SAVEPOINT unseen, so a statement from before the callback may have come after it.
+    if (hasCallback && !isSeen) this.isAmbiguous ||= this.#undos.slice(block.start, start).some(({ undo }) => !undo);
     for (const change of this.#undos.splice(start).reverse()) {
-      const hasCallback = block !== undefined && !block.isOpenEnded;
       this.isAmbiguous ||= hasCallback ? !isPartOf(change.block, block) : isShared && change.undo !== undefined;
       change.undo?.();
     }
@@ -94,7 +97,7 @@ export class UndoLog {
   observe(text: string): void {
     this.#released.length = 0;
     this.#opening.length = 0;
-    if (this.#isMarked && WRITES.test(text)) this.add(undefined);
+    if (this.isMarked && WRITES.test(text)) this.add(undefined);
     if (!SUSPECT.test(text) || BLOCK.test(text)) return;
     for (const { bare } of statementsIn(text, this.#tokens)) {
       const [, verb, name] = COMMAND.exec(bare.trim().toLowerCase()) ?? [];
@@ -109,7 +112,13 @@ export class UndoLog {
 
   /** Starts a nested transaction with `begin`, and tells its callback `work` from parallel code. The library rolls back with a statement. */
   enclose(begin: (work: Work) => unknown, work: Work): unknown {
-    const block: Block = { parent: blocks.getStore(), isAnnounced: true, isOpenEnded: false };
+    this.isMarked = true;
+    const block: Block = {
+      parent: blocks.getStore(),
+      start: this.#undos.length,
+      isAnnounced: true,
+      isOpenEnded: false,
+    };
     return blocks.run(block, begin, (inner) => {
       block.isAnnounced = false;
       // An ORM's nested transaction can consist of one of its driver.
@@ -136,7 +145,7 @@ export class UndoLog {
   #follow(verb: string, name: string): void {
     if (verb === "savepoint") {
       const block = blocks.getStore();
-      const savepoint = { ...this.#mark(block?.isAnnounced ? block : undefined), name };
+      const savepoint = { ...this.#mark(block?.isAnnounced ? block : undefined), name, isSeen: true as const };
       this.#open.push(savepoint);
       this.#opening.push(savepoint);
       return;

@@ -50,7 +50,10 @@ t.test("an element keeps its hidden fields, and no other element gets them", asy
     "a template",
   );
   t.strictSame(await updated([TEA], ([tea]) => [{ ...(tea as Item) }, tea as Item]), [plain, TEA], "a copy");
-  const split = ([tea]: Item[]) => [2, 3].map((count) => ({ ...(tea as Item), count }));
+  const split = ([tea]: Item[]) => [
+    { ...(tea as Item), count: 2 },
+    { ...(tea as Item), sku: "cake", count: 3 },
+  ];
   await t.rejects(updated([TEA], split), { code: "invalid", message: /cannot tell which keeps them/ });
   t.strictSame(await updated([plain, MILK], split), split([plain]), "an element without hidden fields can be split");
 });

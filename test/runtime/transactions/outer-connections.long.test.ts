@@ -64,6 +64,14 @@ t.test("PostgreSQL: a pool of one connection is enough", { skip: SKIP.PostgreSQL
     return value;
   });
   t.equal(afterFailure, 1, "the pool serves a read after a failed statement");
+  let polls = 0;
+  await roomy.transaction(async (tx) => {
+    await tx.join("db", { isolation: "repeatable read" });
+    polls = 0;
+    while (!(await roomy.get("go")).value && ++polls < 3) await roomy.outside(() => roomy.put("go", true));
+    if (polls === 3) t.fail("a read through the store is of the function's snapshot");
+  });
+  t.match(await roomy.get("go"), { value: true });
   const late = deferred<{ value: unknown }>();
   const failing = roomy.transaction(async (tx) => {
     await tx.join("db");

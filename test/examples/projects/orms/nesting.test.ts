@@ -140,6 +140,32 @@ describe.skipIf(NO_POSTGRES)("nested transactions", { timeout: TIMEOUT_MS }, () 
       });
       await expect(ending).rejects.toThrow("in parallel");
     }
+    const lazy = app.transaction(async (t) => {
+      const db = await t.join("db");
+      const failing = () => db.transaction(() => Promise.reject(new Error("inner failure"))).catch(() => undefined);
+      await Promise.all([db.raw(insert), failing()]);
+    });
+    await expect(lazy).rejects.toThrow("in parallel");
+  });
+
+  test("a rollback drops no model that parallel code of Prisma has created", async () => {
+    const prisma = new PrismaClient({
+      adapter: new PrismaPg({ connectionString: (await createDatabase(ORDERS)).url }),
+    });
+    onTestFinished(() => prisma.$disconnect());
+    await using app = await join({ db: postgres(prisma) });
+    const ending = app.transaction(async (t) => {
+      const db = await t.join("db");
+      const begun = Promise.withResolvers<void>();
+      const parallel = begun.promise.then(() => db.orders.create({ data: { id: "a", item: "tea" } }));
+      const nested = db.$transaction(async () => {
+        begun.resolve();
+        await parallel;
+        throw new Error("inner failure");
+      });
+      await expect(nested).rejects.toThrow("inner failure");
+    });
+    await expect(ending).rejects.toThrow("in parallel");
   });
 
   test("Kysely has none", async () => {

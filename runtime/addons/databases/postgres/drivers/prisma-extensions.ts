@@ -33,7 +33,7 @@ type Pending = {
 };
 type Request = { modelName?: string; action: string; args?: unknown; transaction?: { id?: unknown } };
 
-const WRITES = /^(?:create|update|upsert|delete)/;
+export const WRITES = /^(?:create|update|upsert|delete)/;
 
 const pending = new AsyncLocalStorage<Pending>();
 const watchedHandlers = new WeakSet<object>();

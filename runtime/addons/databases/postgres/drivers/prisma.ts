@@ -6,7 +6,7 @@ import { LONGEST_MS } from "../connection.js";
 import { FAILED_BEFORE, refusal } from "../errors.js";
 import type { TransactionOptions } from "./callback-session.js";
 import { guardAgainstErrorEvents } from "./pg-pool-errors.js";
-import { extendLast } from "./prisma-extensions.js";
+import { extendLast, WRITES } from "./prisma-extensions.js";
 
 /** By the factory of `@prisma/adapter-pg`. The value is undefined until Prisma connects. */
 const pools = new WeakMap<object, object | undefined>();
@@ -41,7 +41,10 @@ export function beginPrisma(
   const isolationLevel = isolation?.replaceAll(/(?:^| )(\w)/g, (_, letter: string) => letter.toUpperCase());
   // Prisma would end a transaction by itself after 5 s. Our deadline ends it instead, and does not count the transfers of files.
   const limits = { timeout: LONGEST_MS, maxWait: deadlineMs, ...(isolationLevel && { isolationLevel }) };
-  const client = extendLast(db, async ({ args, query }) => gate.note(query(passed(args, gate))));
+  const client = extendLast(db, async ({ operation, args, query }) => {
+    if (WRITES.test(operation)) gate.undoLog.add(undefined);
+    return gate.note(query(passed(args, gate)));
+  });
   const given = [(tx: object) => (hasBegun(tx) ? work(tx) : refuseUnbegun(db)), limits];
   const original = skipsWrapper && originalMethodOf(objectAt(client, "_originalClient"), "$transaction");
   return typeof original === "function" ? original.apply(client, given) : call(client, "$transaction", ...given);
