@@ -3,6 +3,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
@@ -264,6 +265,8 @@ t.test("a write waits for a repair whose source stands still", async (t) => {
 async function afterTotalFailure(t: Test, harm: string, alone?: (cluster: ReturningCluster) => Promise<unknown>) {
   const { data, cluster } = await used(t, { membership: "up-set", replicas: 3 });
   await crash(cluster, "n3", "n2");
+  const isAlone = (record: object) => isDeepStrictEqual([Object(record).kind, Object(record).up], ["survived", ["n1"]]);
+  await until("n1 has logged that it is the last one", async () => (await cluster.log("n1")).some(isAlone));
   await alone?.(cluster);
   await crash(cluster, "n1");
   flip(fileOf(data, "n1"), harm);
