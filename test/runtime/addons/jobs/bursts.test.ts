@@ -90,7 +90,7 @@ t.test("a function cannot send beside its transaction, also where a burst is ope
   const outside = shop.send("mails", 1);
   await t.rejects(
     shop.transaction(() => shop.send("mails", 2)),
-    { code: "invalid", message: /use the methods of its argument `t`/ },
+    { code: "invalid", message: /app\.send\(\).*argument `t`.*app\.outside/ },
   );
   t.equal((await outside).outcome, "committed");
 });

@@ -19,7 +19,7 @@ t.test("one transaction stands, others pass", async (t) => {
   await holds(cluster, "n1: prepare slow", "n2: prepare slow");
   await letGo(cluster, "n1: prepare slow", "n1! prepared slow");
   t.match(await cluster.put("c", 1), COMMITTED, "also while it is half-way");
-  t.match(await cluster.put("a", 2), { why: { code: "conflict", winner: "slow" } });
+  t.match(await cluster.put("a", 2, { retry: false }), { why: { code: "conflict", winner: "slow" } });
   // It was first at n2, which may hear of its end after we do.
   await until("n2 has let go of it", async () => (await lockedAt(cluster)) === "n1 slow");
   await letGo(cluster, "n2: prepare slow");
