@@ -20,23 +20,17 @@ const BREAK_BEFORE_FORMULA = new RegExp(BREAK + FORMULA_AHEAD, "g");
 const GUARDED_BREAK = new RegExp(`(${BREAK})'${FORMULA_AHEAD}`, "g");
 const JSON_STRING_OR_COMMA = new RegExp(`"[^"\\\\]*(?:\\\\.[^"\\\\]*)*"|,${FORMULA_AHEAD}`, "g");
 
-/** The fields of one row. Spaces around a field count only within quotes. Several separators: each of them ends a field. Throws `Unreadable`. */
-export function fieldsIn(row: string, separators: string[]): string[] {
+/** The fields of one row. Each of the separators ends a field. `trim` removes the white space outside quotes. Throws `Unreadable`. */
+export function fieldsIn(row: string, separators: string[], trim: boolean): string[] {
   try {
-    const [fields = [""]] = parse(row, { delimiter: separators, record_delimiter: "\n", trim: true });
-    return fields.map(unguarded);
+    return parse(row, { delimiter: separators, record_delimiter: "\n", trim })[0] ?? [""];
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
-    throw new Unreadable('a field contains a stray quote. Double the quote and put the field in quotes: "5"" pipe"');
+    const spaces = trim ? "" : ". Outside the quotes, the field must have no spaces";
+    throw new Unreadable(
+      `a field contains a stray quote. Double the quote and put the field in quotes: "5"" pipe"${spaces}`,
+    );
   }
-}
-
-/** The positions of the unquoted fields from which `fieldsIn` has removed white space. `fields` is its result for this row. */
-export function trimmedIn(row: string, separators: string[], fields: readonly string[]): number[] {
-  const typed = row.replaceAll(/"[^"]*"/g, '"').split(new RegExp(`[${separators.join("")}]`));
-  return typed.flatMap((field, index) =>
-    field.includes('"') || unguarded(field) === (fields[index] ?? "") ? [] : index,
-  );
 }
 
 export function rowOf(fields: readonly string[], separator: string): string {
@@ -59,7 +53,7 @@ export function guardedJson(value: unknown, separator: string): string {
   });
 }
 
-function unguarded(field: string): string {
+export function unguarded(field: string): string {
   const text = field.replace(GUARDED_BREAK, "$1");
   return text.startsWith("'") && isFormula(text.slice(1)) ? text.slice(1) : text;
 }

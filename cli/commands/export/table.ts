@@ -5,7 +5,7 @@ import type { Key } from "../../../runtime/api/operations.js";
 import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
-import { guarded, guardedJson, rowOf } from "../csv.js";
+import { guarded, guardedJson, rowOf, unguarded } from "../csv.js";
 import { Column } from "./column.js";
 import { Spool } from "./spool.js";
 
@@ -39,6 +39,7 @@ class Table {
   readonly #columns = new Map<string, Column>();
   /** How many values are no objects. */
   #plain = 0;
+  #hasGuards = false;
   /** The fields that have held the rest of the key in every value so far, each with its index among the possible fields. */
   #idFields: [name: string, index: number][] | undefined;
   size = 0;
@@ -91,12 +92,17 @@ class Table {
         `the values have a field named "key", which conflicts with the CSV column for keys. Export them without --csv`,
       );
     }
-    yield BYTE_ORDER_MARK + rowOf([...(hasKeys ? [KEY] : []), ...names.map(guarded)], separator);
+    yield BYTE_ORDER_MARK + this.#rowOf([...(hasKeys ? [KEY] : []), ...names.map(guarded)]);
     const writers = [...this.#columns].map(([name, column]) => [name, column.writerFor(this.size, separator)] as const);
     for await (const { key, value } of this.#entries.items()) {
       const fields = writers.map(([name, write]) => (Object.hasOwn(value, name) ? write(value[name]) : ""));
-      yield rowOf([...(hasKeys ? [keyCell(key, separator)] : []), ...fields], separator);
+      yield this.#rowOf([...(hasKeys ? [keyCell(key, separator)] : []), ...fields]);
     }
+  }
+
+  #rowOf(cells: readonly string[]): string {
+    this.#hasGuards ||= cells.some((cell) => unguarded(cell) !== cell);
+    return rowOf(cells, this.#separator);
   }
 
   /** What an import of the table would change. */
@@ -107,14 +113,15 @@ class Table {
     return this.#plain > 0 ? [plain] : [];
   }
 
-  /** With these `ayes import` makes the same keys and values of it. There are none if it has a warning. */
+  /** The options with which `ayes import` makes the same keys and values of the `rows` so far. A table with a warning has none. */
   get importOptions(): string | undefined {
     if (this.#plain > 0) return undefined;
     const types = [...this.#columns].flatMap(([name, column]) => {
       const type = column.typeFor(this.size);
       return type === undefined ? [] : [`${name}:${type}`];
     });
-    return `--key ${quoted(this.#template)}${types.length > 0 ? ` --types ${quoted(types.join(","))}` : ""}`;
+    const guards = this.#hasGuards ? " --formula-guards remove" : "";
+    return `--key ${quoted(this.#template)}${types.length > 0 ? ` --types ${quoted(types.join(","))}` : ""}${guards}`;
   }
 
   get #template(): string {

@@ -1,6 +1,7 @@
 /** `ayes import`: puts lines of JSON into a running cluster. */
 
 import { createReadStream, statSync } from "node:fs";
+import { Option } from "commander";
 import { isStoreUrl } from "../../../runtime/addons/databases/urls.js";
 import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
@@ -14,6 +15,7 @@ import { Problem } from "../../terminal/problem.js";
 import { showBar } from "../../terminal/progress.js";
 import { onStopSignal } from "../../terminal/signals.js";
 import type { Target } from "./importer.js";
+import type { RecordOptions } from "./records.js";
 
 const TYPES_HELP = `
 Types
@@ -31,7 +33,7 @@ fields are omitted. Add |null to the type, as in number|null, to import them
 as null.
 `;
 
-type ImportFlags = RemoteFlags & { skip?: number; key?: string; types?: string };
+type ImportFlags = RemoteFlags & RecordOptions & { skip?: number; key?: string };
 
 export function addImport(program: Command): void {
   remote(program.command("import"))
@@ -50,6 +52,12 @@ export function addImport(program: Command): void {
     .option("--skip <n>", "skip this many input lines, to resume an import", none)
     .option("--key <key>", "import each row or record under a key built from its fields, such as stock/{sku}")
     .option("--types <types>", "types of CSV columns, such as price:number,added:date")
+    .addOption(
+      new Option(
+        "--formula-guards <what>",
+        "what to do with the apostrophes that `ayes export --csv` puts before formulas",
+      ).choices(["keep", "remove"]),
+    )
     .addHelpText(
       "after",
       TYPES_HELP +
@@ -83,14 +91,14 @@ async function importLines(words: readonly string[], flags: ImportFlags): Promis
 }
 
 async function imported(cluster: Target, file: string, flags: ImportFlags, scope?: string): Promise<number> {
-  const { skip = 0, key, types, json, quiet } = flags;
+  const { skip = 0, key, types, formulaGuards, json, quiet } = flags;
   const [{ Importer }, { objectsIn }] = await Promise.all([import("./importer.js"), import("./objects.js")]);
   const stream = file === "-" ? undefined : createReadStream(file);
   const source = stream ?? process.stdin;
   const objects =
     key === undefined
       ? (await import("./garbled-text.js")).unlessGarbled(objectsIn(source))
-      : (await import("./records.js")).recordsIn(source, { key, types });
+      : (await import("./records.js")).recordsIn(source, { key, types, formulaGuards });
   const copy = key === undefined && stream && statSync(file).isFile() ? objectsIn(createReadStream(file)) : undefined;
   const importer = new Importer(cluster, skip, scope);
   const look = () => ({ done: stream?.bytesRead ?? 0, of: sizeOf(file), keys: counted(importer.imported.keys, "key") });

@@ -11,14 +11,16 @@ import { flawIn } from "./line.js";
 import { type FoundObject, headOf, joined, objectsIn } from "./objects.js";
 import { type FoundRecord, recordsOfTable } from "./table.js";
 
-/** `key` and `types` are those of the command line. No two records may have the same key. */
+export type RecordOptions = { types?: string | undefined; formulaGuards?: "keep" | "remove" | undefined };
+
+/** The options are those of the command line. No two records may have the same key. */
 export async function* recordsIn(
   source: AsyncIterable<Uint8Array | string>,
-  { key: template, types }: { key: string; types?: string | undefined },
+  { key: template, ...options }: { key: string } & RecordOptions,
 ): AsyncGenerator<FoundObject> {
   const keys = new KeyTemplate(template);
   const lineOf = new Map<string, number>();
-  for await (const row of rowsIn(source, keys.names, types)) {
+  for await (const row of rowsIn(source, keys.names, options)) {
     if (row.flaw !== undefined) {
       yield row;
       continue;
@@ -43,14 +45,16 @@ export async function* recordsIn(
 async function* rowsIn(
   source: AsyncIterable<Uint8Array | string>,
   names: readonly string[],
-  types: string | undefined,
+  { types, formulaGuards }: RecordOptions,
 ): AsyncGenerator<FoundRecord> {
   const pieces = buffersOf(source);
   const head = await headOf(pieces);
   const all = joined(head, pieces);
   // A comment is refused where JSON is read, which says so.
   const isJson = /^\s*(?:[[{]|\/[/*])/.test(head.toString());
-  if (!isJson) return yield* recordsOfTable(all, names, typesIn(types ?? ""));
+  // Our export begins with a byte-order mark, but so does a table from Excel. Only the user knows which of them this is.
+  const guards = formulaGuards ?? (head.toString().startsWith("\ufeff") ? "refuse" : "keep");
+  if (!isJson) return yield* recordsOfTable(all, names, { types: typesIn(types ?? ""), guards });
   if (types !== undefined) throw new Problem("--types applies only to CSV, but the input is JSON");
   yield* recordsOfJson(all);
 }

@@ -4,9 +4,10 @@ import { lines } from "../../../runtime/encoding/text/decoding.js";
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
+import { quote } from "../../statements/parsing/arguments.js";
 import { printWarning } from "../../terminal/engine.js";
 import { Problem } from "../../terminal/problem.js";
-import { fieldsIn, SEPARATORS, trimmedIn } from "../csv.js";
+import { fieldsIn, SEPARATORS, unguarded } from "../csv.js";
 import { type Types, typed } from "./field-types.js";
 import { type Fields, fieldNamed } from "./key-template.js";
 import { LINE_MOST } from "./objects.js";
@@ -16,6 +17,8 @@ export type FoundRecord = { number: number } & ({ begun: number; record: Fields;
 /** A row that is not cut into fields yet. */
 type RowText = { number: number } & ({ begun: number; text: string; flaw?: never } | { flaw: string });
 type WholeRow = Extract<RowText, { text: string }>;
+/** What the user has said about a table. `guards` is the option `--formula-guards`. */
+type TableOptions = { types: Types; guards: "keep" | "remove" | "refuse" };
 
 /** How many rows are searched for the header. */
 const HEAD_ROWS = 20;
@@ -28,10 +31,10 @@ const TOTAL = /^(?:(?:grand |sub-?)?totals?|totale|totaal|sum|summe|gesamt(?:sum
 export async function* recordsOfTable(
   source: AsyncIterable<Uint8Array>,
   names: readonly string[],
-  types: Types,
+  options: TableOptions,
 ): AsyncGenerator<FoundRecord> {
   const rows = rowsIn(source);
-  const { header, below } = await headerOf(rows, names, types);
+  const { header, below } = await headerOf(rows, names, options);
   let last: FoundRecord | undefined;
   for (const source of [below, rows]) {
     for await (const row of source) {
@@ -54,7 +57,11 @@ function warnIfTotal(line: number, record: Fields): void {
 type FoundHeader = { header: Header; below: readonly RowText[] };
 
 /** The first row that has all fields of the key. This also tells the separator, and that a title stands above. */
-async function headerOf(rows: AsyncGenerator<RowText>, names: readonly string[], types: Types): Promise<FoundHeader> {
+async function headerOf(
+  rows: AsyncGenerator<RowText>,
+  names: readonly string[],
+  options: TableOptions,
+): Promise<FoundHeader> {
   const above: WholeRow[] = [];
   let maybeTitle: WholeRow | undefined;
   const unreadable: RowText[] = [];
@@ -69,13 +76,13 @@ async function headerOf(rows: AsyncGenerator<RowText>, names: readonly string[],
     if (row.text.startsWith("```"))
       throw new Problem(`line ${row.number}: the table is in a Markdown code fence. Remove the lines with \`\`\``);
     const match = matchOf(row, names);
-    if (match === "header") return { header: headerAt(row, above, names, types), below: [] };
+    if (match === "header") return { header: headerAt(row, above, names, options), below: [] };
     if (match === "header-or-title") maybeTitle ??= row;
     above.push(row);
   }
   if (!maybeTitle) throw new Problem(withoutHeader(above, names));
   const index = above.indexOf(maybeTitle);
-  const header = headerAt(maybeTitle, above.slice(0, index), names, types);
+  const header = headerAt(maybeTitle, above.slice(0, index), names, options);
   return { header, below: [...above.slice(index + 1), ...unreadable] };
 }
 
@@ -87,8 +94,8 @@ function matchOf(row: WholeRow, names: readonly string[]): "header" | "header-or
   return others.length > 0 || names.includes(first) ? "header" : "header-or-title";
 }
 
-function headerAt(row: WholeRow, above: readonly WholeRow[], names: readonly string[], types: Types): Header {
-  const header = new Header(row, separatorsOf(row, names), types);
+function headerAt(row: WholeRow, above: readonly WholeRow[], names: readonly string[], options: TableOptions): Header {
+  const header = new Header(row, separatorsOf(row, names), options);
   header.refuseDataIn(above);
   return header;
 }
@@ -122,13 +129,13 @@ function hasOddQuotes(text: string): boolean {
 /** Returns the separators with which a row has all these columns: several when it is one field, so that a longer row is noticed. */
 function separatorsOf(row: WholeRow, names: readonly string[]): string[] {
   return SEPARATORS.filter((separator) => {
-    const columns = columnsIn(row.text, separator);
+    const columns = columnsIn(row.text, separator).flatMap((column) => [...new Set([column, unguarded(column)])]);
     return names.every((name) => fieldNamed(name, columns) !== undefined);
   });
 }
 
 function columnsIn(text: string, ...separators: string[]): string[] {
-  return tryOr([], () => fieldsIn(text, separators));
+  return tryOr([], () => fieldsIn(text, separators, true));
 }
 
 class Header {
@@ -136,16 +143,22 @@ class Header {
   readonly #separators: string[];
   readonly #columns: readonly string[];
   readonly #types: Types;
-  /** The columns whose trimming has been reported. */
-  readonly #trimmed = new Set<string>();
+  readonly #guards: TableOptions["guards"];
+  /** Whether the header has a space after each separator. Only in such a table is the white space around a field no part of it. */
+  readonly #isPadded: boolean;
 
-  constructor({ begun, text }: WholeRow, separators: string[], types: Types) {
+  constructor({ begun, text }: WholeRow, separators: string[], { types, guards }: TableOptions) {
     this.#line = begun;
     this.#separators = separators;
-    const columns = columnsIn(text, ...separators);
+    this.#guards = guards;
+    const [, ...later] = text.replaceAll(/"[^"]*"/g, '"').split(new RegExp(`[${separators.join("")}]`));
+    this.#isPadded = later.some(Boolean) && later.every((name) => name === "" || name.startsWith(" "));
+    const columns = columnsIn(text, ...separators).map((name) => (guards === "remove" ? unguarded(name) : name));
     this.#columns = columns;
     // Spreadsheets may end all rows with separators.
     while (columns.at(-1) === "") columns.pop();
+    const guarded = guards === "refuse" ? columns.find((name) => unguarded(name) !== name) : undefined;
+    if (guarded !== undefined) throw this.#problem(mayBeGuarded(guarded));
     const unnamed = columns.indexOf("");
     if (unnamed >= 0)
       throw this.#problem(`column ${unnamed + 1} has no name. Name the column in the header, or delete it`);
@@ -174,26 +187,20 @@ class Header {
   /** Nothing for an empty row. */
   *read({ begun, number, text }: WholeRow): Iterable<FoundRecord> {
     try {
-      const fields = fieldsIn(text, this.#separators);
+      const fields = fieldsIn(text, this.#separators, this.#isPadded);
       while (fields.length > this.#columns.length && fields.at(-1) === "") fields.pop();
       if (fields.every((field) => field.trim() === "")) return;
-      const record = this.#recordOf(fields);
-      for (const index of trimmedIn(text, this.#separators, fields)) this.#warnOfTrimming(begun, this.#columns[index]);
-      yield { begun, number, record };
+      yield { begun, number, record: this.#recordOf(fields.map((field) => this.#textOf(field))) };
     } catch (error) {
       if (!(error instanceof Unreadable)) throw error;
       yield { number: begun, flaw: error.message };
     }
   }
 
-  /** White space around a number, a date or another typed value means nothing, so only columns of text are reported. */
-  #warnOfTrimming(line: number, column: string | undefined): void {
-    if (column === undefined || this.#trimmed.has(column)) return;
-    if (!(this.#types.get(column) ?? "text").startsWith("text")) return;
-    this.#trimmed.add(column);
-    printWarning(
-      `line ${line}: white space around the text in column ${JSON.stringify(column)} is removed, here and in later rows. To keep it, put the field in quotes`,
-    );
+  #textOf(field: string): string {
+    const text = this.#guards === "keep" ? field : unguarded(field);
+    if (text !== field && this.#guards === "refuse") throw new Unreadable(mayBeGuarded(field));
+    return text;
   }
 
   #recordOf(fields: readonly string[]): Fields {
@@ -214,6 +221,10 @@ class Header {
     const type = this.#types.get(column);
     return type === undefined ? field : typed(field, column, type);
   }
+}
+
+function mayBeGuarded(field: string): string {
+  return `${quote(field)} has an apostrophe that \`ayes export --csv\` may have put before a formula. Pass --formula-guards remove if the table is such an export, and otherwise --formula-guards keep`;
 }
 
 /** Shows the row that looks most like a header. */

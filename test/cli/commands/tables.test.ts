@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { withoutContents } from "../../../cli/commands/export/exporter.js";
 import { tableOf } from "../../../cli/commands/export/table.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
-import { recordsIn } from "../../../cli/commands/import/records.js";
+import { type RecordOptions, recordsIn } from "../../../cli/commands/import/records.js";
 import { keyIn } from "../../../cli/statements/parsing/arguments.js";
 import type { Key, Value } from "../../../runtime/api/operations.js";
 import { type BackupEntry, readBackup } from "../../../runtime/cluster/maintenance/backup/backup-format.js";
@@ -20,8 +20,9 @@ async function* inPieces(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let start = 0; start < bytes.length; start += 7) yield bytes.subarray(start, start + 7);
 }
 
-function importing(text: string | Uint8Array, key: string, types?: string, skip = 0): Promise<object> {
-  return new Importer(cluster, skip).run(recordsIn(inPieces(Buffer.from(text as string)), { key, types }));
+function importing(text: string | Uint8Array, key: string, more?: string | RecordOptions, skip = 0): Promise<object> {
+  const options = typeof more === "string" ? { types: more } : more;
+  return new Importer(cluster, skip).run(recordsIn(inPieces(Buffer.from(text as string)), { key, ...options }));
 }
 
 /** What `ayes export` reads. Takes longer than the rest of a test, so tests share one. */
@@ -36,16 +37,17 @@ async function exporting(
   entries: readonly BackupEntry[],
   prefix: string,
   isLocal = false,
-): Promise<{ text: string; key: string; types?: string }> {
+): Promise<{ text: string; key: string } & RecordOptions> {
   async function* all() {
     yield* entries;
   }
   const table = await tableOf(withoutContents(all()), keyIn(prefix, "--csv"), isLocal);
-  const [, key = "", types] = /^--key '?(.+?)'?(?: --types '?(.+?)'?)?$/.exec(table.importOptions ?? "") ?? [];
   let text = "";
   for await (const row of table.rows()) text += row;
   await table.close();
-  return { text, key, ...(types !== undefined && { types }) };
+  const printed = /^--key '?(.+?)'?(?: --types '?(.+?)'?)?( --formula-guards remove)?$/;
+  const [, key = "", types, guards] = printed.exec(table.importOptions ?? "") ?? [];
+  return { text, key, ...(types !== undefined && { types }), ...(guards && { formulaGuards: "remove" as const }) };
 }
 
 async function entriesOf(prefix: string): Promise<{ key: Key; value: Value }[]> {
@@ -98,14 +100,29 @@ t.test("a table of Excel for the Mac, spaces around fields, and quotes that Wind
   await t.rejects(importing('id,name\r1,"a\nb"\r2\r', "mac/{id}"), { message: /^line 4: / });
 });
 
-t.test("white space that is removed from a text is reported once for each column", async (t) => {
-  const written = t.capture(process.stderr, "write", () => true);
-  const rows = ["id;n;code;prose;quoted", '1; 5 ;a b;\'=1; "a; b " ', '2;6;  return;;""', "3;7;\tx;\u3000本文;"];
-  await importing(rows.join("\n"), "spaces/{id}", "n:number");
-  t.match(
-    written().map(({ args }) => args[0]),
-    [/^warning: line 3: white space .* column "code" .* in quotes/, /^warning: line 4: .* column "prose"/],
-  );
+t.test("white space belongs to a text, unless the header has a space after each separator", async (t) => {
+  await importing('id;n;code; note\n1; 5 ;    return x ;\u3000本文\n2;6;\tx;" a "', "spaces/{id}", "n:number");
+  t.strictSame(await valuesOf("spaces/"), [
+    { id: "1", n: 5, code: "    return x ", note: "\u3000本文" },
+    { id: "2", n: 6, code: "\tx", note: " a " },
+  ]);
+  await t.rejects(importing('id,name\n1, "a"', "no/{id}"), { message: /^line 2: .*must have no spaces/ });
+});
+
+t.test("apostrophes stay, and a table that may be an export needs an option", async (t) => {
+  const table = `id,text\n1,"replace(phone,'-','')"\n2,'=1`;
+  const written = [
+    { id: "1", text: "replace(phone,'-','')" },
+    { id: "2", text: "'=1" },
+  ];
+  await importing(table, "foreign/{id}");
+  t.strictSame(await valuesOf("foreign/"), written);
+  await t.rejects(importing(`\ufeff${table}`, "excel/{id}"), { message: /^line 2: .*--formula-guards keep/ });
+  await t.rejects(importing("\ufeff'=id,a\n1,2", "excel/{=id}"), { message: /^line 1: .*--formula-guards remove/ });
+  t.same(await valuesOf("excel/"), []);
+  await importing(`\ufeff${table}`, "excel/{id}", { formulaGuards: "keep" });
+  t.strictSame(await valuesOf("excel/"), written);
+  t.match(await importing("\ufeffid,text\n1,'tis O'Brien", "irish/{id}"), { keys: 1 }, "no formula follows these");
 });
 
 t.test("a key template that names a nested field is refused as such", async (t) => {
@@ -208,9 +225,9 @@ t.test("an exported table brings back the same values", async (t) => {
   const cases = { "stock/": true, "texts/": false, "mixed/": false, '["mixed"]': true, '["unnamed"]': false };
   for (const [prefix, isLocal] of Object.entries(cases)) {
     const before = await entriesOf(prefix);
-    const { text, key, types } = await exporting(exported, prefix, isLocal);
+    const { text, key, ...options } = await exporting(exported, prefix, isLocal);
     await empty(prefix);
-    await importing(text, key, types);
+    await importing(text, key, options);
     t.same(await entriesOf(prefix), before, `${prefix} ${text}`);
   }
 });
@@ -226,9 +243,9 @@ t.test("every mix of fields comes back from its table, and plain values get no o
   await cluster.put("pairless/1", 7);
   const exported = await backup();
   for (const isLocal of [false, true]) {
-    const { text, key, types } = await exporting(exported, "pairs/", isLocal);
+    const { text, key, ...options } = await exporting(exported, "pairs/", isLocal);
     await empty("pairs/");
-    await importing(text, key, types);
+    await importing(text, key, options);
     t.strictSame(await valuesOf("pairs/"), values);
   }
   t.equal((await exporting(exported, "pairless/")).key, "");
@@ -236,7 +253,7 @@ t.test("every mix of fields comes back from its table, and plain values get no o
 
 t.test("the header has all fields, and a column of keys where no field has them", async (t) => {
   await importing('[{"id":1,"a":1.5},{"id":2,"b":[true]}]', "wide/{id}");
-  await importing("id,'=a\n1,'=1+1\n2,'-2+3\n3,-\n4,'x\n5,+1", "run/{id}");
+  await importing("id,'=a\n1,'=1+1\n2,'-2+3\n3,-\n4,'x\n5,+1", "run/{id}", { formulaGuards: "remove" });
   await cluster.transact([
     { op: "put", key: ["count", 1], value: 2.5 },
     { op: "put", key: ["count", "b"], value: { name: "x;y" } },
@@ -261,13 +278,13 @@ t.test("no cell is a formula, whichever separator a spreadsheet splits at", asyn
   const entries: BackupEntry[] = [];
   for await (const entry of readBackup(cluster.backup())) entries.push(entry);
   for (const isLocal of [false, true]) {
-    const { text, types } = await exporting(entries, "split/", isLocal);
+    const { text, key: _, ...options } = await exporting(entries, "split/", isLocal);
     const cells = text.split(isLocal ? /[,\t\n]/ : /[;\t\n]/);
     t.same(
       cells.filter((cell) => /^"*[=+\-@]/.test(cell)),
       [],
     );
-    await importing(text, `split-${isLocal}/{id}`, types);
+    await importing(text, `split-${isLocal}/{id}`, options);
     t.strictSame(await valuesOf(`split-${isLocal}/`), values, "an import restores the values");
   }
 });
