@@ -1,9 +1,14 @@
-/** Parses the calls of a file service, such as `writeFile(notes.txt, some text)`, whose arguments have no quotes. */
+/** Parses the calls of a file service, such as `writeFile(notes.txt, some text)` and `writeFile("notes.txt", "some text")`. */
 
 import { Problem } from "../../terminal/problem.js";
 import type { Statement } from "../statement.js";
 
-const CALL = /^(\s*)(write|read|delete)(?:File)?(\s*\()/i;
+const HEAD = String.raw`^\s*(write|read|delete)(?:File)?\s*\(`;
+/** The first or the second argument begins with a quote. */
+const HAS_QUOTES = String.raw`(?:(?:[^,()\n]|\([^,()\n]*\))*,)?\s*["'“„‘‚]`;
+const CALL = new RegExp(`${HEAD}(?!${HAS_QUOTES})`, "i");
+/** Matches up to the parenthesis of a call whose arguments are words, as those of `put("k", "v")` are. */
+export const QUOTED_CALL = new RegExp(`${HEAD}(?=${HAS_QUOTES})`, "i");
 const USAGE = { write: "write(FILE, TEXT)", read: "read(FILE)", delete: "delete(FILE)" };
 /** Matches a text that begins with `#`, `--` or `//` as a whole word. */
 export const COMMENT_MARK = /^(#|--|\/\/)(?![^ \t\r\n\u00a0;])/;
@@ -15,7 +20,7 @@ export const COMMENT_MARK = /^(#|--|\/\/)(?![^ \t\r\n\u00a0;])/;
 export function parseCall(text: string): Statement | undefined {
   const call = CALL.exec(text);
   if (!call) return undefined;
-  const [head, , word = ""] = call;
+  const [head, word = ""] = call;
   const name = word.toLowerCase() as keyof typeof USAGE;
   const line = text.trimEnd();
   if (!line.endsWith(")")) throw new Problem(`the line must end with ) (usage: ${USAGE[name]})`, line.length);
@@ -26,9 +31,20 @@ export function parseCall(text: string): Statement | undefined {
   if (comma < 0) throw new Problem(`the text is missing (usage: ${USAGE[name]})`, line.length - 1);
   const path = inside.slice(0, comma).trim();
   if (path === "") throw new Problem(`the file is missing (usage: ${USAGE[name]})`, head.length);
+  return statementOf(name, path, inside.slice(comma + 1).trim());
+}
+
+/** The statement for a `QUOTED_CALL` of this name, which begins at `start`. */
+export function callOf(word: string, words: readonly string[], start: number): Statement {
+  const name = word.toLowerCase() as keyof typeof USAGE;
+  const [path = "", text = ""] = words;
+  if (path !== "" && words.length === (name === "write" ? 2 : 1)) return statementOf(name, path, text);
+  throw new Problem(`put each argument into one pair of quotes (usage: ${USAGE[name]})`, start);
+}
+
+function statementOf(name: keyof typeof USAGE, path: string, text: string): Statement {
   if (name === "read") return { kind: "readFile", path, options: {} };
-  if (name === "delete") return { kind: "step", step: { kind: "rm", path } };
-  return { kind: "step", step: { kind: "write", path, body: { text: inside.slice(comma + 1).trim() } } };
+  return { kind: "step", step: name === "delete" ? { kind: "rm", path } : { kind: "write", path, body: { text } } };
 }
 
 /** Cuts a line after each leading call. `unseparated` is the first word that follows a call without a semicolon. */

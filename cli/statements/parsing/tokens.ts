@@ -5,7 +5,7 @@ import { LINE_END } from "../../../runtime/encoding/text/unreadable.js";
 import { shortened } from "../../../runtime/support/text.js";
 import { Problem } from "../../terminal/problem.js";
 import type { Statement } from "../statement.js";
-import { COMMENT_MARK, callAt } from "./file-calls.js";
+import { COMMENT_MARK, callAt, callOf, QUOTED_CALL } from "./file-calls.js";
 
 /** A word of a statement. Positions count characters of the whole text. */
 export type Token = {
@@ -169,21 +169,38 @@ class Scanner {
   /** Takes a command with brackets, if there is one here. */
   #takeCall(): boolean {
     const start = this.#at;
-    const file = callAt(this.#text, start);
+    const file = callAt(this.#text, start) ?? this.#quotedFileCall(start);
     CALL.lastIndex = start;
     if (file) {
       const { call, end } = file;
       this.#current.push({ kind: "word", text: this.#text.slice(start, end), bare: true, call, start, end });
       this.#at = end;
-    } else if (CALL.test(this.#text)) this.#call();
+    } else if (CALL.test(this.#text)) this.#call(CALL.lastIndex - 1);
     else return false;
     this.#endCall();
     return true;
   }
 
-  /** Cuts `put(a, 1)` into the words of `put a 1`. */
-  #call(): void {
-    const open = CALL.lastIndex - 1;
+  #quotedFileCall(start: number): ReturnType<typeof callAt> {
+    const [head, name = ""] = QUOTED_CALL.exec(this.#text.slice(start)) ?? [];
+    if (head === undefined) return undefined;
+    const before = this.#current.length;
+    this.#call(start + head.length - 1);
+    const [, ...words] = this.#current.splice(before);
+    const path = words.find(({ backslashed }) => backslashed !== undefined);
+    if (path) throw new Problem("put this argument in single quotes to keep its backslashes", path.start);
+    return {
+      call: callOf(
+        name,
+        words.map(({ text }) => text),
+        start,
+      ),
+      end: this.#at,
+    };
+  }
+
+  /** Cuts `put(a, 1)` into the words of `put a 1`. `open` is the position of its parenthesis. */
+  #call(open: number): void {
     const name = this.#text.slice(this.#at, open);
     this.#current.push({ kind: "word", text: name, bare: true, start: this.#at, end: open });
     this.#at = open + 1;

@@ -71,7 +71,8 @@ t.test("mistakes", async (t) => {
 t.test("a call means the same alone, after another statement, and as an operation", async (t) => {
   const calls = [
     "writeFile(a.txt, notes)",
-    'write(a b, "two, (words)" --file x)',
+    'write(a b, say "two, (words)" --file x)',
+    'writeFile("a b", "two, :) words; more")',
     "write (a,)",
     "delete(a)",
     "deleteFile(a b)",
@@ -89,4 +90,28 @@ t.test("a call means the same alone, after another statement, and as an operatio
   }
   t.throws(() => parse("tx writeFile(a, b) c"), { message: /unexpected "c" after the parenthesis/ });
   t.throws(() => parse("tx readFile(a)"), { message: /an operation must be one of/ });
+});
+
+t.test("a call treats quotes as put does", async (t) => {
+  const written = (path: string, text: string) => ({ kind: "write", path, body: { text } });
+  t.same(step('writeFile("a.txt", "hello")'), written("a.txt", "hello"));
+  t.same(step("writeFile('a, b).txt','it\\n')"), written("a, b).txt", "it\\n"));
+  t.same(step('write (a.txt, "one\\ntwo\nthree")'), written("a.txt", "one\ntwo\nthree"));
+  t.same(step('writeFile("a.txt", notes.txt)'), written("a.txt", "notes.txt"), "a word is no local file");
+  t.same(step('writeFile(“a.txt”, "")'), written("a.txt", ""));
+  t.same(step('writeFile("a.json", {"a": [1, 2]})'), written("a.json", '{"a": [1, 2]}'));
+  t.same(step('writeFile(a.json, {"a": 1, "b": 2})'), written("a.json", '{"a": 1, "b": 2}'));
+  t.same(step('writeFile(O\'Brien, she said "hi", "bye")'), written("O'Brien", 'she said "hi", "bye"'));
+  t.same(step('deleteFile("a.txt");'), { kind: "rm", path: "a.txt" });
+  t.same(parse('readFile("a b") # shows it'), [{ kind: "readFile", path: "a b", options: {} }]);
+  t.same(parse('write(a, x); write("b", "y"); write(c, z)').length, 3);
+  for (const text of [
+    'writeFile("a", "b", "utf8")',
+    'writeFile("a")',
+    'write(a (1), "b")',
+    'write(a, "b" c)',
+    'read("")',
+  ])
+    t.throws(() => parse(text), { name: "Problem" }, text);
+  t.throws(() => parse('write("a", C:\\temp)'), { message: /keep its backslashes/ });
 });
