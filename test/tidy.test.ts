@@ -68,6 +68,7 @@ const SECRETS: Record<string, RegExp> = {
   "node-forge": /^cli\/commands\/cert\/authority\.ts$/,
   "fastest-levenshtein": /^runtime\/encoding\/text\/nearest\.ts$/,
   "mime-types": /^cli\/statements\/families\/files\/content-type\.ts$/,
+  "@napi-rs/xattr": /^(runtime|test\/runtime)\/addons\/folders\//,
   commander: /^cli\//,
   "cli-progress": /^cli\//,
   "csv-parse/sync": /^cli\/commands\/csv\.ts$/,

@@ -15,11 +15,11 @@ export function traceableLmdb(): Plugin {
   };
 }
 
-/** lmdb computes the name of its binary. This function names each candidate, and is never called. */
+/** lmdb computes the name of its binary. This function names each candidate, and the native package for ACLs. It is never called. */
 function binaryHints(): string {
   const manifest = readFileSync(new URL("../../../node_modules/lmdb/package.json", import.meta.url), "utf8");
   const packages = Object.keys(JSON.parse(manifest).optionalDependencies);
   const files = packages.flatMap((name) => [name, ...BINARIES.map((binary) => `${name}/${binary}`)]);
-  const lines = files.map((file) => `\ttry { require(${JSON.stringify(file)}); } catch {}\n`);
+  const lines = [...files, "@napi-rs/xattr"].map((file) => `\ttry { require(${JSON.stringify(file)}); } catch {}\n`);
   return `exports.$lmdbBinaries = () => {\n${lines.join("")}};\n`;
 }

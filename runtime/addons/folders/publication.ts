@@ -72,7 +72,7 @@ class Publication {
     if (!found?.isFile()) return;
     await this.#compareKept({ index, before });
     // Undo puts the old file itself back, with its attributes.
-    if (fresh.nlink === 1) await takeOver(source, found);
+    if (fresh.nlink === 1) await takeOver(source, target, found);
   }
 
   /**

@@ -195,7 +195,7 @@ export class Landing {
     const obstacle = await this.obstacleTo(path);
     if (obstacle !== undefined) throw new Problem(obstacle);
     const old = await lstat(target).catch(() => undefined);
-    if (old?.isFile()) await takeOver(waiting, old);
+    if (old?.isFile()) await takeOver(waiting, target, old);
   }
 
   async #put({ waiting, path }: Arrival): Promise<void> {

@@ -296,3 +296,30 @@ t.test("detached, it is an ordinary folder; over a connection it can be managed,
   t.match(await link.folders.attach(name, dir), { name, state: "ready" });
   t.match(await cluster.transaction((t) => t.folder(name).write("a", "2")), { outcome: "committed" });
 });
+
+/** The binary form of `user::rw-, user:33:r--, group::---, mask::r--, other::---`. */
+function aclOfWebServer(): Buffer {
+  const entries = [
+    [1, 6, -1],
+    [2, 4, 33],
+    [4, 0, -1],
+    [16, 4, -1],
+    [32, 0, -1],
+  ];
+  const words = entries.flatMap(([tag = 0, rights = 0, id = 0]) => [tag + (rights << 16), id]);
+  return Buffer.from(Int32Array.of(2, ...words).buffer);
+}
+
+t.test("a replaced file keeps its ACL, and inherits none", { skip: process.platform !== "linux" }, async (t) => {
+  const { getAttribute, setAttribute } = await import("@napi-rs/xattr");
+  const { name, dir } = await site(t, { listed: "old", plain: "old" });
+  const [acl, access] = [aclOfWebServer(), "system.posix_acl_access"];
+  await chmod(join(dir, "plain"), 0o640);
+  await setAttribute(join(dir, "listed"), access, acl);
+  await cluster.transaction((t) => t.folder(name).write("listed", "new"));
+  await setAttribute(join(dir, ".ayes", "staged"), "system.posix_acl_default", acl);
+  await cluster.transaction((t) => t.folder(name).write("plain", "new"));
+  t.same([text(dir, "listed"), await getAttribute(join(dir, "listed"), access)], ["new", acl]);
+  t.same([text(dir, "plain"), await getAttribute(join(dir, "plain"), access)], ["new", null]);
+  t.equal((await stat(join(dir, "plain"))).mode & 0o777, 0o640);
+});
