@@ -16,6 +16,8 @@ const GROWTH = { afterParts: 8000, partsPerSize: 100, doublings: 9 };
 const LOOSE_CHUNKS = 4096;
 /** The parameters that other requests need too. The SDK leaves out those that a request does not have. */
 const SHARED = /^(?:SSECustomer|RequestPayer$|ExpectedBucketOwner$|ChecksumAlgorithm$)/;
+/** S3 checks these parameters only for an object that arrives in one request. */
+const ONE_REQUEST = /^(?:ContentMD5$|WriteOffsetBytes$|Checksum(?!Algorithm$|Type$))/;
 const RESERVED = ["Bucket", "Key", "Body", "ContentLength"];
 /** By client, because an application may call `s3` for each request. */
 const endpoints = new WeakMap<object, string>();
@@ -127,6 +129,14 @@ class S3Storage extends Storage {
     sending: Sending,
   ): Promise<void> {
     const { CompleteMultipartUploadCommand, CreateMultipartUploadCommand, UploadPartCommand } = await loadSdk();
+    const [unchecked] =
+      Object.entries(object).find(([name, value]) => value !== undefined && ONE_REQUEST.test(name)) ?? [];
+    if (unchecked) {
+      const detail = `the file ${JSON.stringify(object.Key)} has more than ${PART_BYTES} bytes and is sent in parts, for which S3 does not check ${unchecked}. It was not stored`;
+      throw new AyesError("invalid", detail, {
+        next: `leave out ${unchecked}, and pass ChecksumAlgorithm to check each part`,
+      });
+    }
     const ChecksumAlgorithm = object.ChecksumAlgorithm ?? (await this.#checksumOfParts());
     const creation = new CreateMultipartUploadCommand({ ...object, ChecksumAlgorithm });
     const { UploadId, $metadata } = await this.#client.send(creation, sending);
@@ -140,7 +150,12 @@ class S3Storage extends Storage {
       const part = await this.#client.send(new UploadPartCommand({ ...upload, PartNumber, Body }), sending);
       listed.push({ PartNumber, ETag: part.ETag, [checksum]: propertyOf(part, checksum) });
     }
-    const completion = { ...upload, MultipartUpload: { Parts: listed } };
+    const completion = {
+      ...upload,
+      IfMatch: object.IfMatch,
+      IfNoneMatch: object.IfNoneMatch,
+      MultipartUpload: { Parts: listed },
+    };
     const { ETag } = await this.#client.send(new CompleteMultipartUploadCommand(completion), sending);
     // S3 can report a failure in the body of a response with the status 200, which the SDK does not always notice.
     if (!ETag && (await this.confirm(object.Key, sending.abortSignal)) === undefined)
@@ -191,16 +206,25 @@ class S3Storage extends Storage {
   /** A HEAD request cannot tell a missing object from a missing bucket or permission, so the deletion is sent after such an error too. */
   async #deleteObject(key: string, abortSignal: AbortSignal, meant: Meant | undefined): Promise<void> {
     const { DeleteObjectCommand } = await loadSdk();
-    const unlessHidden = (error: unknown): Promise<never> | undefined =>
-      statusOf(error) === 404 || statusOf(error) === 403 ? undefined : Promise.reject(error);
-    const head = meant === undefined ? undefined : await this.#head(key, abortSignal).catch(unlessHidden);
-    if (head && !isMeant(meant, versionIn(head), Number(head.LastModified ?? 0))) return;
+    const headUnless = (...statuses: unknown[]): Promise<Partial<Sdk.HeadObjectOutput> | undefined> =>
+      this.#head(key, abortSignal).catch((error) =>
+        statuses.includes(statusOf(error)) ? undefined : Promise.reject(error),
+      );
+    const head = meant === undefined ? undefined : await headUnless(403, 404);
+    if (head && !isMeantObject(meant, head)) return;
     const send = (condition: object): Promise<unknown> =>
       this.#client.send(new DeleteObjectCommand({ ...this.#targetOf(key), ...condition }), { abortSignal });
-    // No object has the empty tag. A server without conditional deletions ignores the condition, or answers 501.
-    await send(meant === undefined ? {} : { IfMatch: head ? head.ETag : '""' })
-      .catch((error) => (statusOf(error) === 501 ? send({}) : statusOf(error) === 412 || Promise.reject(error)))
-      .catch(unless("NoSuchKey"));
+    try {
+      // No object has the empty tag. A server without conditional deletions ignores the condition, or answers 501.
+      await send(meant === undefined ? {} : { IfMatch: head ? head.ETag : '""' }).catch((error) =>
+        statusOf(error) === 501 ? send({}) : Promise.reject(error),
+      );
+    } catch (error) {
+      if (statusOf(error) !== 412) return unless("NoSuchKey")(error);
+      // A failed condition does not say which object has the key.
+      const present = meant === "" ? undefined : await headUnless(404);
+      if (present && isMeantObject(meant, present)) throw error;
+    }
   }
 
   /** The uploads of the key itself come before those of longer keys, so the first page has them. */
@@ -223,6 +247,16 @@ class S3Storage extends Storage {
 
 function versionIn({ ETag, LastModified, VersionId = "" }: Partial<Sdk.HeadObjectOutput>): string {
   return `${ETag}@${Number(LastModified)}${VersionId}`;
+}
+
+/** Once its bucket has versioning, an object that had no version has the version "null". */
+function isMeantObject(meant: Meant | undefined, head: Partial<Sdk.HeadObjectOutput>): boolean {
+  const plain = (version: string): string => version.replace(/null$/, "");
+  return isMeant(
+    typeof meant === "string" ? plain(meant) : meant,
+    plain(versionIn(head)),
+    Number(head.LastModified ?? 0),
+  );
 }
 
 /** The status 404 would also stand for a missing bucket. */
