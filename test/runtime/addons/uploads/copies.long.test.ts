@@ -1,6 +1,6 @@
 /** A restored or copied database holds the deletions that it has inherited, and a deletion waits for the disk. */
 
-import { createReadStream, statSync } from "node:fs";
+import { cpSync, createReadStream, renameSync, rmSync, statSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { Client } from "pg";
 import { exported } from "../../../../cli/commands/export/exporter.js";
@@ -101,6 +101,24 @@ t.test(
     }
   },
 );
+
+t.test("a data folder is a copy also where its original is out of sight, but not after a rename", async (t) => {
+  const folder = temporaryFolder();
+  const first = await open({ data: `${folder}/first`, replicas: 1 });
+  const original = new Scene(first);
+  await original.write();
+  await first.close();
+  renameSync(`${folder}/first`, `${folder}/data`);
+  const renamed = await open({ data: `${folder}/data` });
+  const scene = new Scene(renamed, original);
+  t.same(await scene.survivors(), []);
+  const key = await scene.write();
+  await renamed.close();
+  cpSync(`${folder}/data`, `${folder}/staging`, { recursive: true, preserveTimestamps: true });
+  rmSync(`${folder}/data`, { recursive: true });
+  renameSync(`${folder}/staging`, `${folder}/data`);
+  await checkCopy(t, scene, key, await open({ data: `${folder}/data` }));
+});
 
 for (const way of ["restore", "import"]) {
   t.test(`ayes ${way}`, async (t) => {
