@@ -101,13 +101,50 @@ export class HiddenFields {
 /** Pairs the elements of a schema's output with those of its input. A schema can sort and filter an array, and can also change its elements. */
 function originsOf(output: unknown[], input: unknown[]): Origin[] {
   const free = new Set(input.keys());
+  let index: LeafIndex | undefined;
+  const search = (element: unknown): number | undefined => {
+    index ??= new LeafIndex(input);
+    return Iterator.from(index.placesLike(element) ?? free).find(
+      (other) => free.has(other) && agrees(element, input[other]),
+    );
+  };
   const places = output.map((element) => {
-    const place = free.values().find((other) => agrees(element, input[other]));
+    const [first] = free;
+    const place = first === undefined || agrees(element, input[first]) ? first : search(element);
     if (place !== undefined) free.delete(place);
     return place;
   });
   const isInPlace = output.length === input.length && places.every((place, own) => (place ?? own) === own);
   return output.map((seen, own) => ({ seen, stored: input[places[own] ?? (isInPlace ? own : -1)] }));
+}
+
+/** Finds the elements of an array by their leaves, so that pairing two long arrays does not compare each element with all others. */
+class LeafIndex {
+  /** By path, the places of the elements that have each value there. It has only the paths at which every element has a leaf. */
+  readonly #places = new Map<string, Map<string, number[]>>();
+
+  constructor(elements: unknown[]) {
+    const leaves = elements.map((element) => new Map(leavesOf(element)));
+    for (const path of leaves[0]?.keys() ?? [])
+      if (leaves.every((own) => own.has(path)))
+        this.#places.set(
+          path,
+          Map.groupBy(leaves.keys(), (place) => leaves[place]?.get(path) as string),
+        );
+  }
+
+  /** The places of all elements that can agree with this one, and perhaps of others. It is undefined if no leaf narrows them down. */
+  placesLike(element: unknown): number[] | undefined {
+    const known = leavesOf(element).filter(([path]) => this.#places.has(path));
+    return known.map(([path, leaf]) => this.#places.get(path)?.get(leaf) ?? []).sort((a, b) => a.length - b.length)[0];
+  }
+}
+
+/** Equal leaves have equal texts. */
+function leavesOf(value: unknown, path = ""): [path: string, leaf: string][] {
+  if (!isRecord(value) && !Array.isArray(value))
+    return [[path, `${typeof value} ${value instanceof Date ? +value : typeof value === "object" || String(value)}`]];
+  return Object.entries(value).flatMap(([name, field]) => leavesOf(field, path + JSON.stringify(name)));
 }
 
 /** Whether the stored value has a field that the schema has dropped, at any depth. */

@@ -18,7 +18,10 @@ type Work = (inner: object) => unknown;
  * `isAnnounced` says that the library has not called it yet. `start` is the number of changes when the nested transaction was asked for.
  */
 type Block = { readonly parent: Block | undefined; readonly start: number; isAnnounced: boolean; isOpenEnded: boolean };
-/** `isShared` says that calls of `t` were under way when the savepoint began. Without a `block`, a later change may then belong to other code. */
+/**
+ * `isShared` says that calls of `t` were under way when the savepoint began. Without a `block`, a later change may then belong to other code.
+ * `isSeen` says that the statement SAVEPOINT has passed the gate, so `start` is exact.
+ */
 type Mark = { start: number; block: Block | undefined; isShared: boolean; isSeen?: true };
 type Savepoint = Mark & { name: string };
 /** A change of rows has no `undo`, because the database undoes it. */

@@ -98,3 +98,12 @@ t.test("a schema that reads a clock is accepted whenever the clock ticks", async
     await t.rejects(app.collection("docs", inCents).put("a", { price: 1 }), { message: /would change its own output/ });
   }
 });
+
+t.test("the elements of a long array keep their hidden fields if the schema converts or sorts them", async (t) => {
+  const stored = Array.from({ length: 2000 }, (_, count) => ({ sku: `s${count}`, count, note: `note ${count}` }));
+  const converted = z.array(z.object({ sku: z.string(), count: z.coerce.number() })) as z.ZodType<Item[], Item[]>;
+  const sorted = z.array(Item).transform((items) => items.toSorted((a, b) => b.count - a.count));
+  const asTexts = stored.map((item) => ({ ...item, count: String(item.count) }));
+  t.same(await updated(asTexts, (items) => items, converted), stored);
+  t.same(await updated(stored, (items) => items, sorted), stored.toReversed());
+});
