@@ -7,7 +7,7 @@ import type { Key } from "../../../actors/transaction.js";
 import { AyesError, asAyesError, isTransient, reasonOf, type Why } from "../../api/errors.js";
 import type { OutcomeAnswer, Result } from "../../api/operations.js";
 import type { ChangesPage } from "../../api/watches.js";
-import { commitUnlessAborted } from "../../async/abort-signals.js";
+import { CANCELLED, commitUnlessAborted } from "../../async/abort-signals.js";
 import { Deadline, TIMED_OUT, within } from "../../async/deadline.js";
 import { Lazy } from "../../async/lazy.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
@@ -300,8 +300,10 @@ export class SqlKeys {
     keys: KeyCommit,
     leftMs: () => number,
     id = txn,
-    request?: Request & Pick<FileTransaction, "batchSize">,
+    request?: Request & Pick<FileTransaction, "batchSize" | "signal">,
   ): Promise<Result> {
+    // The caller has left with an earlier id, for which `outcome` may already have reported an abort.
+    if (request?.signal?.aborted) return { outcome: "aborted", txn, why: CANCELLED };
     const branches = new Branches(this.#coordinator, txn, leftMs);
     if (request?.batchSize) branches.lockMs = BATCH_LOCK_MS;
     this.#running.add(id);
