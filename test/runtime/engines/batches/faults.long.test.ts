@@ -1,5 +1,6 @@
 /** Batches whose outcome is unknown, and batches that meet a lock. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
@@ -128,6 +129,27 @@ t.test("a locked key does not hold up its batch in PostgreSQL", { skip: NO_POSTG
   const holder = await pool.connect();
   await holder.query(`begin; ${lockAll({ written: ["locked"], read: [], isAlone: false })}`);
   await passesLock(t, app, () => holder.query("rollback").finally(() => holder.release()));
+});
+
+t.test("a write that is cancelled at a locked key is not sent again", { skip: NO_POSTGRES }, async (t) => {
+  const server = await PostgresServer.start();
+  const pool = new Pool(server.options);
+  t.teardown(() => pool.end().then(() => server.stop()));
+  await using app = await join({ db: postgres(pool) });
+  await app.put("first", 0);
+  const [holder, controller] = [await pool.connect(), new AbortController()];
+  await holder.query(`begin; ${lockAll({ written: ["locked"], read: [], isAlone: false })}`);
+  const writing = app.put("locked", 1, { signal: controller.signal, deadlineMs: 6000 });
+  await until(
+    "the write waits",
+    async () => (await pool.query("select from pg_locks where not granted")).rowCount === 1,
+  );
+  controller.abort();
+  const { txn } = await writing;
+  await until("its attempt has ended", async () => (await app.outcome(txn)).outcome !== "undecided");
+  await holder.query("rollback").finally(() => holder.release());
+  await sleep(300);
+  t.equal((await app.get("locked")).value, undefined);
 });
 
 t.test("a locked key does not hold up its batch in MariaDB", { skip: NO_MARIADB }, async (t) => {
