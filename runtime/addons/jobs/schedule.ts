@@ -131,5 +131,6 @@ function nextTime(pattern: string, timeZone: string, after: number = Date.now())
 function cronOf(pattern: string, timeZone: string): Cron {
   // Earlier releases stored an empty zone, which the library would take for the zone of this machine.
   // `sloppyRanges` accepts a step with a start, such as 5/15, as other cron parsers do.
-  return new Cron(pattern, { timezone: timeZone || "UTC", sloppyRanges: true });
+  // With `no-wildcard`, each time of a list or a range runs once when the clocks change, as in Vixie cron.
+  return new Cron(pattern, { timezone: timeZone || "UTC", sloppyRanges: true, fixedTimeRule: "no-wildcard" });
 }

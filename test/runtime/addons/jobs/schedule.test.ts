@@ -2,7 +2,9 @@
 
 import { until } from "../../../../cli/terminal/polling.js";
 import { jobsOf, queuesOf, remove } from "../../../../runtime/addons/jobs/inspection.js";
+import { longestWait } from "../../../../runtime/addons/jobs/schedule.js";
 import type { Job } from "../../../../runtime/client.js";
+import { open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 import { everywhere } from "./shops.js";
 
@@ -67,4 +69,17 @@ everywhere(t, "times, zones and what was missed", async (t, [shop]) => {
   for (const [pattern, options] of [["nonsense"], ["0 3 * * *", { timeZone: "Mars" }], ["0 0 30 2 *"], [5]]) {
     await t.rejects(shop.schedule("a", pattern as string, options as object), { code: "invalid" }, String(pattern));
   }
+});
+
+t.test("each fixed time is due once when the clocks change", async (t) => {
+  await using app = await open({ temporary: true, replicas: 1, aborts: "throw" });
+  const timeZone = "Europe/Berlin";
+  const first = await app.schedule("reports", "0 30 2,14 25-31 3 +SUN 2100", { timeZone });
+  t.equal(first.toISOString(), "2100-03-28T01:00:00.000Z", "02:30 does not exist");
+  // `longestWait` ends at the second time of a pattern.
+  const secondOf = (hours: string): string => {
+    const wait = longestWait({ pattern: `0 30 ${hours} 31 10 * 2100`, timeZone, dueAt: 0 });
+    return new Date(Math.round((Date.now() + wait) / 1_800_000) * 1_800_000).toISOString().slice(11, 16);
+  };
+  t.same(["2,14", "2-3"].map(secondOf), ["13:30", "02:30"], "02:30 is at 00:30 and at 01:30 UTC");
 });
