@@ -132,7 +132,7 @@ export interface Queue<
   retry(id: string): Promise<boolean>;
   /** A saga whose retry can change nothing is refused with `invalid`. The error says what `reopen` must name. */
   retry(id: string, options: RetryOptions | undefined): Promise<boolean>;
-  /** Deletes a job in any state with its data, and resolves with whether there was one. An unfinished job is cancelled first. */
+  /** Deletes a job in any state with its data, frees its id, and resolves with whether there was one. An unfinished job is cancelled first. */
   remove(id: string): Promise<boolean>;
   /**
    * Retries the failed jobs that match, and resolves with their number. Like the other bulk actions, it commits in batches, leaves out

@@ -124,7 +124,7 @@ export interface JobWriter {
    * If the call rejects, any part may have been written, and it is safe to repeat.
    */
   finish(endings: readonly Ending[]): Promise<boolean[]>;
-  /** Forgets the done or cancelled jobs with this id. The id of a cancelled job becomes free, and that of a done job still deduplicates. */
+  /** Forgets the done or cancelled jobs with this id, which becomes free. */
   forget(queue: string, id: string): Promise<boolean>;
   /** Makes a failed job due, with its attempts reset to zero. Resolves with 1, or with 0 if there is none. */
   retry(queue: string, id: string): Promise<number>;

@@ -6,14 +6,19 @@
 import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import type { Value } from "../../api/operations.js";
-import { hiddenKey } from "../../encoding/hidden-keys.js";
+import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
 import { encodePayload } from "../../encoding/payloads.js";
 import { decodeValue } from "../../encoding/values.js";
 import { compact } from "../../support/defined-properties.js";
 import { mustBe } from "../../validation/expectations.js";
 import type { ClaimedJob, JobRecord, KeyAccess } from "./job-store.js";
-import { type KeyReader, readAll } from "./key-requests.js";
+import { BATCH_SIZE, chunksOf, commit, entriesOf, inBatches, type KeyReader, readAll } from "./key-requests.js";
 import type { Policy } from "./policy.js";
+
+/** Most jobs have fewer attempts, and a job with more costs another request. */
+const ATTEMPTS_PER_SCAN = 10;
+
+type RemovedJob = Pick<JobRecord, "queue" | "id" | "sentAt" | "startedAt">;
 
 function progressKey({ queue, id, startedAt = 0 }: Pick<JobRecord, "queue" | "id" | "startedAt">): string {
   return hiddenKey(["progress", queue, id, startedAt]);
@@ -38,6 +43,34 @@ export async function writeProgress(
   const ttlMs = Math.min(LIMITS.ttlMs, deadlineMs + keepMs);
   const result = await keys.transact([{ op: "put", key: progressKey(job), value, ttlMs }]);
   if (result.outcome !== "committed") throw AyesError.ofResult(result);
+}
+
+/** Deletes the progress of all attempts of removed jobs, which belong to one queue. A later job with the same id keeps its progress. */
+export async function deleteProgress(keys: KeyAccess, jobs: readonly RemovedJob[]): Promise<void> {
+  if (!jobs[0] || (jobs.length > 1 && !(await hasProgress(keys, jobs[0].queue)))) return;
+  const found: string[] = [];
+  for (const some of chunksOf(jobs, LIMITS.readScans)) found.push(...(await storedKeysOf(keys, some)));
+  await inBatches(found, BATCH_SIZE, (some) => commit(keys, (t) => some.map((key) => t.del(key))));
+}
+
+async function storedKeysOf(keys: KeyAccess, jobs: readonly RemovedJob[]): Promise<string[]> {
+  const prefixes = jobs.map(({ queue, id }) => hiddenKey(["progress", queue, id]));
+  const { pages } = await keys.snapshot({
+    scans: prefixes.map((prefix) => ({ prefix, limit: ATTEMPTS_PER_SCAN, values: false })),
+  });
+  const found = await Array.fromAsync(jobs, async ({ sentAt, startedAt = sentAt }, index) => {
+    const { entries = [], next } = pages[index] ?? {};
+    const rest = next ? await Array.fromAsync(entriesOf(keys, { ...next, limit: LIMITS.readKeys })) : [];
+    return [...entries, ...rest]
+      .map(({ key }) => String(key))
+      .filter((key) => Number(hiddenParts(key)[3]) <= startedAt);
+  });
+  return found.flat();
+}
+
+async function hasProgress(keys: KeyAccess, queue: string): Promise<boolean> {
+  const scans = [{ prefix: hiddenKey(["progress", queue]), limit: 1, values: false }];
+  return (await keys.snapshot({ scans })).pages.some(({ entries, next }) => entries.length > 0 || next);
 }
 
 /** The progress of the latest attempt of each job. */

@@ -82,7 +82,7 @@ async function forget(
   if (!finished) return false;
   const [serial, index] = [idIn(String(locator)), indexKey(queue, id)];
   const isIndexed = (await t.get<{ serial?: string }>(index)).value?.serial === serial;
-  if (isIndexed && state === "cancelled") t.del(sentKey(queue, id));
+  if (isIndexed) t.del(sentKey(queue, id));
   applyWrites(
     t,
     forgettingWrites(queue, { state, serial, finished }).filter(({ key }) => isIndexed || key !== index),

@@ -219,9 +219,10 @@ export class Transitions {
   /** Deletes the record of a done or cancelled job. Resolves with whether there was one. */
   async forget(queue: string, id: string): Promise<boolean> {
     const { finished } = await this.#find(queue, id, false);
-    if (finished) this.#apply(forgettingWrites(queue, finished));
-    if (finished?.state === "cancelled") this.#t.del(sentKey(queue, id));
-    return finished !== undefined;
+    if (!finished) return false;
+    this.#apply(forgettingWrites(queue, finished));
+    this.#t.del(sentKey(queue, id));
+    return true;
   }
 
   async #cancelQueued(queue: string, id: string, { key, row, isBehind }: Queued, keepMs: number): Promise<void> {

@@ -9,6 +9,7 @@ import { decodeValue } from "../../../encoding/values.js";
 import { draftOf } from "../job-draft.js";
 import type { JobChange, JobRecord, JobStore, KeyAccess } from "../job-store.js";
 import { commit, inBatches, readAll } from "../key-requests.js";
+import { deleteProgress } from "../progress.js";
 import { type JobReports, nameOf } from "../reports.js";
 import type { BulkChange, JobSummary } from "../selection/summary.js";
 import { isUploadQueue, refuseForUploads } from "../validation.js";
@@ -95,6 +96,7 @@ export class Operations {
     // The steps go first, because a repeated call finds them only while their job exists.
     if (!wasUnfinished) await this.#forget(job);
     try {
+      await deleteProgress(this.#parts.keys, [job]);
       return (await store.writer.forget(queue, id)) || wasUnfinished;
     } catch (error) {
       if (!(error instanceof AyesError) || (isRefusal(error) && !wasUnfinished)) throw error;
@@ -155,8 +157,17 @@ export class Operations {
     return allowed.filter(({ id }) => !handled.has(id));
   }
 
-  /** A job without a head cannot begin a saga unless it runs, so only the other jobs need a commit each. */
   async changeMany(change: BulkChange, reopen?: readonly string[]): Promise<number> {
+    if (change.action !== "remove") return this.#changeMany(change, reopen);
+    const ids = new Set<string>();
+    const count = await this.#changeMany({ ...change, onChanged: (some) => some.map((id) => ids.add(id)) });
+    const ran = change.jobs.filter((job) => ids.has(job.id) && (job.startedAt !== undefined || job.mayFollowAnother));
+    await deleteProgress(this.#parts.keys, ran);
+    return count;
+  }
+
+  /** A job without a head cannot begin a saga unless it runs, so only the other jobs need a commit each. */
+  async #changeMany(change: BulkChange, reopen?: readonly string[]): Promise<number> {
     const { action, jobs, keepMs } = change;
     const write = (some: readonly JobSummary[]) =>
       some.length > 0 ? this.#parts.store.writer.changeMany({ ...change, jobs: some }) : 0;
@@ -182,8 +193,10 @@ export class Operations {
     let count = await write(jobs.filter((job) => !single.has(job)));
     await eachOf([...single], CONCURRENCY, async (job) => {
       const { queue, id } = job;
-      if (await this.#cancelUnchanged({ kind: "cancel", queue, id, keepMs, isRemoval: action === "remove" }, job))
-        count += 1;
+      if (!(await this.#cancelUnchanged({ kind: "cancel", queue, id, keepMs, isRemoval: action === "remove" }, job)))
+        return;
+      change.onChanged?.([id]);
+      count += 1;
     });
     return count;
   }

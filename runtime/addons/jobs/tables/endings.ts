@@ -276,9 +276,7 @@ export const ERASED: Assignments = {
 };
 
 /** A null would say that the application has not chosen the id. */
-export const ID_FREED: Assignments = {
-  deduplicates_until: q`case when state = 'done' then deduplicates_until else 0 * deduplicates_until end`,
-};
+export const ID_FREED: Assignments = { deduplicates_until: q`0 * deduplicates_until` };
 
 export function cancelStatement(sql: Sql, { queue, id, keepMs }: JobChange & { kind: "cancel" }): Fragment {
   return q`${updateId(sql, queue, id, cancellation(sql, keepMs))} and ${IS_CANCELLABLE}`;

@@ -177,10 +177,10 @@ export class TableJobStore implements JobStore, JobWriter {
       ids.map((id) => sentKey(queue, id)),
     );
     const held = ids.filter((_, index) => stored[index]?.value !== undefined);
-    const jobs = await this.reader.locate(queue, held);
-    // The clean-up may have deleted the row of a cancelled job already, but keeps that of a done job.
+    // A newer job can hold the id.
+    const jobs = await this.reader.get(queue, held);
     const freed = held
-      .filter((_, index) => (jobs[index]?.newest?.state ?? "cancelled") === "cancelled")
+      .filter((_, index) => (jobs[index]?.state ?? "cancelled") === "cancelled")
       .map((id) => sentKey(queue, id));
     for (const some of chunksOf(freed, BATCH_SIZE)) await commit(this.#keys, (t) => some.map((key) => t.del(key)));
   }

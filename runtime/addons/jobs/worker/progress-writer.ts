@@ -5,25 +5,32 @@ import { within } from "../../../async/deadline.js";
 import { deferred } from "../../../async/deferred.js";
 import { isInside } from "../../../async/nesting.js";
 import type { LoopHealth } from "../../../diagnostics/outages.js";
-import type { ClaimedJob, KeyAccess } from "../job-store.js";
+import type { ClaimedJob, JobStore, KeyAccess } from "../job-store.js";
 import type { Policy } from "../policy.js";
-import { checkProgress, writeProgress } from "../progress.js";
+import { checkProgress, deleteProgress, writeProgress } from "../progress.js";
 import type { JobReports } from "../reports.js";
 
 const INTERVAL_MS = 250;
 /** A job waits no longer than this for a write, which may itself be waiting for a connection that the handler holds. */
 const MAX_WAIT_MS = 2000;
 
+type Context = { keys: KeyAccess; store: JobStore; reports: JobReports };
+
 export class ProgressWriter {
   readonly #store: (value: Value) => Promise<void>;
+  readonly #deleteIfRemoved: () => Promise<void>;
   readonly #health: LoopHealth;
   #unwritten: Value | undefined;
   #writing: Promise<void> | undefined;
   #rest = deferred();
   #hasEnded = false;
 
-  constructor({ keys, reports }: { keys: KeyAccess; reports: JobReports }, job: ClaimedJob, policy: Policy) {
+  constructor({ keys, store, reports }: Context, job: ClaimedJob, policy: Policy) {
     this.#store = (value) => writeProgress(keys, job, value, policy);
+    this.#deleteIfRemoved = async () => {
+      const [current] = await store.reader.get(job.queue, [job.id]);
+      if (current?.sentAt !== job.sentAt) await deleteProgress(keys, [job]);
+    };
     this.#health = reports.outages.loop(`the progress of a job of queue ${job.queue} cannot be stored`);
   }
 
@@ -41,6 +48,11 @@ export class ProgressWriter {
     this.#hasEnded = true;
     this.#rest.resolve();
     if (this.#writing) await within(MAX_WAIT_MS, this.#writing);
+  }
+
+  /** A handler can report progress after its job was removed. If this deletion fails, the key still expires. */
+  async cleanUp(): Promise<void> {
+    await within(MAX_WAIT_MS, this.#deleteIfRemoved()).catch(() => undefined);
   }
 
   async #continueAfter(first: Promise<number>): Promise<void> {

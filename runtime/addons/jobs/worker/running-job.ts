@@ -33,6 +33,7 @@ import { alreadyCompleted, ENDED, HandlerEnded, NO_ID, NOT_AWAITED, notCommitted
 import { attemptOf, type WorkerEvents } from "./events.js";
 import { HandlerScope } from "./handler-scope.js";
 import { ProgressWriter } from "./progress-writer.js";
+import type { Recorded } from "./recorder.js";
 
 const DATA = (): string => "the data of the job";
 
@@ -110,6 +111,11 @@ export class RunningJob {
       };
       void this.scope.enter(() => (span ? span.run(() => this.#handle(events)) : this.#handle(events)));
     });
+  }
+
+  /** Only a recorded ending proves that the job still existed after its last progress. */
+  cleanUpProgress(ending: Ending | undefined, recorded: Recorded): Promise<void> | undefined {
+    return ending && recorded === "recorded" ? undefined : this.#progress?.cleanUp();
   }
 
   /** Ends the attempt without running the handler. */

@@ -299,6 +299,7 @@ export class Worker {
     if (runs) this.#meter.noteEnd(outcomeAfter(ending, recorded), tookMs);
     // The next suspect may kill the process, which must not cost this job its last attempt.
     if (claimed.isSuspect) freeSuspectSlot();
+    await job.cleanUpProgress(ending, recorded);
     this.#jobs.delete(job);
     this.#shared.leases.delete(job);
     this.#shared.onEnded(claimed);

@@ -3,11 +3,13 @@
 import { BulkRun } from "../../../../runtime/addons/jobs/bulk-actions.js";
 import { listing } from "../../../../runtime/addons/jobs/inspection.js";
 import { jobsIn } from "../../../../runtime/addons/jobs/jobs.js";
+import { countOf } from "../../../../runtime/addons/jobs/key-requests.js";
 import { activityOf, causesOf } from "../../../../runtime/addons/jobs/observability/failures.js";
 import { overviewOf } from "../../../../runtime/addons/jobs/overview.js";
 import { causeIn } from "../../../../runtime/addons/jobs/selection/cause.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { JobFilter, JobQuery, ReturningStore } from "../../../../runtime/client.js";
+import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
 import type { ReturningQueue } from "../../../fixture.js";
 import { contains, type Test, t } from "../../../tap.js";
 import { DATABASES } from "./joined.js";
@@ -56,6 +58,33 @@ const CASES: Record<string, (t: Test, queue: ReturningQueue, app: ReturningStore
     t.match(await queue.counts(), { ready: 1, cancelled: 1, failed: 1 });
     await queue.drain(() => 1);
     t.strictSame([await queue.removeAll(), await idsOf(queue)], [3, []]);
+  },
+
+  async "a removal frees the id and deletes the progress"(t, queue, app) {
+    const options = { id: "a", group: "removed" };
+    const stored = () => countOf(jobsIn(app).keys, hiddenKey(["progress", queue.name]));
+    await queue.send(0, { id: "a2" });
+    await queue.drain((job) => job.progress("kept"));
+    for (const remove of [() => queue.remove("a"), () => queue.removeAll({ group: "removed" })]) {
+      await queue.send(1, options);
+      await queue.drain((job) => job.progress("first").then(() => job.fail("no paper")));
+      await queue.retry("a");
+      await queue.drain((job) => job.progress("second"));
+      await remove();
+      t.equal(await stored(), 1, "a done job with two attempts");
+
+      await queue.send(2, options);
+      t.match(await queue.get("a"), { state: "waiting", data: 2 });
+      await queue.drain((job) => job.progress("failing").then(() => job.fail("no paper")));
+      await remove();
+      t.equal(await stored(), 1, "a failed job");
+
+      await queue.send(3, options);
+      await queue.drain((job) => remove().then(() => job.progress("late")));
+      t.equal(await stored(), 1, "a running job");
+    }
+    t.match(await queue.get("a2"), { progress: "kept" });
+    await queue.remove("a2");
   },
 
   async "an action covers several pages, and goes on after an interruption"(t, queue, app) {
