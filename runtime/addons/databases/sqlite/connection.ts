@@ -10,9 +10,11 @@ import { Lazy } from "../../../async/lazy.js";
 import { withinText } from "../../../participants/error-labels.js";
 import { parametersOf, render, type Statement } from "../../../participants/sql-branch/fragment.js";
 import type { Row } from "../../../participants/sql-branch/key-branch.js";
+import { tryOr } from "../../../support/thrown-values.js";
 import { markLibrary, markOf } from "./drivers/library-mark.js";
 import type { Opener, SqliteDatabase } from "./drivers/opener.js";
 import { isBusy } from "./errors.js";
+import { checkpoint, WalGuard } from "./wal-guard.js";
 
 /** The most that is waited between two tries to get the lock of another process. */
 const AGAIN_MS = 20;
@@ -21,6 +23,8 @@ const PATIENCE_MS = 5000;
 /** After so long with one transaction after the other, the file is left alone for a moment: SQLite itself tries each 100 ms. */
 const REST_EVERY_MS = 1000;
 const REST_MS = 100;
+/** SQLite itself checkpoints only after 1,000 pages, so a copy of an idle file would lack the commits of any connection. */
+const CHECKPOINT_EVERY_MS = 1000;
 
 export const MAIN_FILE = "select file from pragma_database_list where name = 'main'";
 const WAL = "pragma journal_mode = wal";
@@ -32,18 +36,21 @@ const PRAGMAS =
   "pragma busy_timeout = 0; pragma locking_mode = normal; pragma fullfsync = 1; pragma checkpoint_fullfsync = 1";
 const SETTINGS = `${PRAGMAS}; pragma synchronous = full`;
 
-/** The connection that writes, in a transaction, until it is given back. */
-export type Held = { db: SqliteDatabase; leave(): void };
+/** The connection that writes, in a transaction, until it is given back. `requireSafe` must precede the commit. */
+export type Held = { db: SqliteDatabase; leave(): void; requireSafe(): void };
 
 export class SqliteFile {
   /** The path of the file as SQLite reports it. It is empty until the first connection has been opened. */
   path = "";
+  readonly guard: WalGuard = new WalGuard();
   readonly #opener: Opener;
   #writer: SqliteDatabase | undefined;
   readonly #reader = new Lazy(async () => {
     this.#openReader = await this.#connect(SETTINGS);
+    this.#checkpoints = setInterval(() => this.#checkpoint(), CHECKPOINT_EVERY_MS).unref();
     return this.#openReader;
   });
+  #checkpoints: NodeJS.Timeout | undefined;
   #openReader: SqliteDatabase | undefined;
   #mark: string | undefined;
   /** Settled when all have left that came before. */
@@ -79,11 +86,11 @@ export class SqliteFile {
 
   /** Begins a transaction, after those that came before. Until it ends, nobody else writes to the file. */
   begin(withinMs: number = PATIENCE_MS): Promise<Held> {
-    return this.#begin(withinMs, (held) => held);
+    return this.#begin(withinMs, (held) => ({ ...held, requireSafe: this.guard.beginTransaction(this.#openReader) }));
   }
 
   /** Calls `use` as soon as it has the lock. Code of the application that ran in between would block on that lock. */
-  async #begin<Answer>(withinMs: number, use: (held: Held) => Answer): Promise<Answer> {
+  async #begin<Answer>(withinMs: number, use: (held: Omit<Held, "requireSafe">) => Answer): Promise<Answer> {
     const until = performance.now() + withinMs;
     const leave = await this.#enter();
     try {
@@ -91,7 +98,9 @@ export class SqliteFile {
       this.#writer ??= await this.#connect(`${WAL}; ${SETTINGS}`);
       const db = this.#writer;
       return await patiently(until, withinMs, () => {
+        this.guard.requireWal();
         db.exec("begin immediate");
+        this.guard.watch(this.path);
         return use({ db, leave: () => this.#giveBack(db, leave) });
       });
     } catch (error) {
@@ -105,6 +114,7 @@ export class SqliteFile {
     try {
       if (isIdle(db)) return;
       this.#writer = undefined;
+      this.guard.stop();
       db.close();
     } catch {
       // It closes when nothing refers to it any more.
@@ -134,6 +144,7 @@ export class SqliteFile {
   /** Reads what is committed, also while a transaction is under way. */
   async read<Answer>(work: (db: SqliteDatabase) => Answer): Promise<Answer> {
     const db = await this.#reader.get();
+    this.guard.requireNoneDeleted();
     return patiently(performance.now() + PATIENCE_MS, PATIENCE_MS, () => work(db));
   }
 
@@ -141,11 +152,23 @@ export class SqliteFile {
   async close(): Promise<void> {
     const leave = await this.#enter();
     const open = [this.#writer, await this.#reader.current?.catch(() => undefined)];
+    clearInterval(this.#checkpoints);
+    // The application's own connection may stay open, and SQLite checkpoints only when the last one closes.
+    this.#checkpoint();
+    this.guard.stop();
     this.#writer = undefined;
     this.#openReader = undefined;
     this.#reader.reset();
     for (const db of open) db?.close();
     leave();
+  }
+
+  /** A failure loses nothing, because the commits stay in the WAL. */
+  #checkpoint(): void {
+    tryOr(undefined, () => {
+      this.guard.requireWal();
+      if (this.#openReader) checkpoint(this.#openReader);
+    });
   }
 
   async #enter(): Promise<() => void> {

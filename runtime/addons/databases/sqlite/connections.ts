@@ -32,6 +32,7 @@ function transactionOf(given: unknown, file: SqliteFile): ApplicationTransaction
   return {
     ask(statements) {
       requireOpen();
+      file.guard.requireWal();
       return rowsOf(db, statements);
     },
   };
@@ -46,6 +47,7 @@ function inKysely(trx: object, file: SqliteFile): ApplicationTransaction {
         await requireOpenIn(run);
         const answers = await Promise.all(MARK_QUERIES.map((text) => run(text)));
         if (file.isOtherLibrary(markIn(answers))) throw otherLibrary();
+        file.guard.requireWal();
         return runEach(statements, (one) =>
           run(
             render(one, () => "?"),

@@ -53,6 +53,7 @@ export class SqliteDecidingBranch<Handle> extends AdapterBranch<Handle> implemen
     try {
       if (this.#guarded.gate.loss) throw this.#guarded.gate.loss;
       requireMark(db);
+      held.requireSafe();
       if (stores.length > 0) {
         db.prepare(`insert into ${DECISIONS} values (?, ?)`).run(txn, committedText(stores));
       }
