@@ -14,12 +14,15 @@ export const CREATE_MS = 10_000;
 export const TABLES: readonly string[] = [DECISIONS_TABLE, KEYS_TABLE, CHANGES_TABLE, ...JOB_TABLES];
 /** Tables in `public` are often open to the role of a public API, and migration tools offer to drop them. */
 export const DEFAULT_SCHEMA = "ayes";
-/** The comment on the decision log of an installation that has a schema of its own. */
-export const EXPLICIT_NOTE = "Ayes uses this schema because of its option schema.";
+/**
+ * The name of the decision log's primary key if Ayes has chosen the schema in place of `public`. Unlike a comment, the name survives
+ * every restore, and unlike a row, every role can read it.
+ */
+export const DEFAULT_KEY: string = `${DECISIONS_TABLE}_default_pkey`;
 
-export function decisionTableIn(place: string, isExplicit: boolean): string[] {
-  const create = `create table ${place}${DECISIONS_TABLE} (txn text primary key, said text not null)`;
-  return isExplicit ? [create, `comment on table ${place}${DECISIONS_TABLE} is '${EXPLICIT_NOTE}'`] : [create];
+export function decisionTableIn(place: string, replacesPublic: boolean): string {
+  const name = replacesPublic ? `constraint ${DEFAULT_KEY} ` : "";
+  return `create table ${place}${DECISIONS_TABLE} (txn text ${name}primary key, said text not null)`;
 }
 
 export function keyTablesIn(place: string): string[] {

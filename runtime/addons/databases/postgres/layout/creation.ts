@@ -11,6 +11,7 @@ import { jobTablesIn } from "../jobs/schema.js";
 import { locking } from "../keys/advisory-locks.js";
 import { CREATE_MS, decisionTableIn, keyTablesIn, sendAliasIn, TABLES } from "../schema.js";
 import type { PostgresLayout } from "./layout.js";
+import { requireNoOtherOfRole } from "./problems.js";
 import { LOCK } from "./script.js";
 import { surveyOf } from "./survey.js";
 
@@ -41,8 +42,9 @@ export async function findDecisionTable(
 export async function createDecisionTable(database: Database<unknown>, layout: PostgresLayout): Promise<string> {
   const { schema } = layout;
   const place = schema === undefined ? "" : `"${schema}".`;
-  const create = decisionTableIn(place, schema !== undefined);
-  const creating = schema === undefined ? database.run(create.join("; ")) : layout.install({ decisionsOnly: true });
+  const create = decisionTableIn(place, layout.replacesPublic);
+  if (schema === undefined) requireNoOtherOfRole(await surveyOf(database, schema));
+  const creating = schema === undefined ? database.run(create) : layout.install({ decisionsOnly: true });
   const refusal = await creating.then(
     () => undefined,
     (error: unknown) => error,
@@ -55,7 +57,7 @@ export async function createDecisionTable(database: Database<unknown>, layout: P
   const role = await roleIn(database);
   const ofSchema = [`create schema if not exists "${schema}"`, `grant usage on schema "${schema}" to ${role.quoted}`];
   const grant = `grant all on ${place}${DECISIONS_TABLE} to ${role.quoted}`;
-  const statements = [...(schema === undefined ? [] : ofSchema), ...create, grant];
+  const statements = [...(schema === undefined ? [] : ofSchema), create, grant];
   throw new MissingTable(detail, adviceFor(role, schema) + statements.join("; "));
 }
 

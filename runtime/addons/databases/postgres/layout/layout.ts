@@ -24,12 +24,13 @@ import { messageOf, stateOf as sqlStateOf } from "../errors.js";
 import { listColumnsIn } from "../jobs/schema.js";
 import { locking } from "../keys/advisory-locks.js";
 import { requireSupported } from "../keys/requirements.js";
-import { CREATE_MS, EXPLICIT_NOTE, SEND_ALIAS, TABLES } from "../schema.js";
+import { CREATE_MS, SEND_ALIAS, TABLES } from "../schema.js";
 import { findOutdated, replacingOutdated } from "./outdated-functions.js";
 import {
   outdatedWarnings,
   requireAccess,
   requireNoOther,
+  requireNoOtherOfRole,
   requireNoStrays,
   requireNotMoved,
   warningsOf,
@@ -62,6 +63,10 @@ export class PostgresLayout implements Layout {
     this.hasOption = schema !== undefined;
   }
 
+  get replacesPublic(): boolean {
+    return this.schema !== undefined && !this.hasOption;
+  }
+
   locate(): Promise<string | undefined> {
     return this.#located.get();
   }
@@ -92,7 +97,7 @@ export class PostgresLayout implements Layout {
     // `check` refuses tables on the search path, with better advice.
     const logs = tables.filter(({ name, isVisible }) => name === DECISIONS_TABLE && !isVisible);
     const isNamed = this.hasOption || this.schema === undefined;
-    return logs.map(({ schema, note }) => ({ schema, isOtherTenant: isNamed && note !== EXPLICIT_NOTE }));
+    return logs.map(({ schema, isExplicit }) => ({ schema, isOtherTenant: isNamed && !isExplicit }));
   }
 
   /** Creates what is missing, for an application with the option `schema`. */
@@ -177,8 +182,9 @@ export class PostgresLayout implements Layout {
   #planOf(survey: Survey, options: MigrationOptions, isMigration: boolean): Plan {
     const { home, decisions } = survey;
     const isExplicit = this.schema !== undefined;
-    const [moves, replacesPublic] = [isMigration && this.hasOption, isExplicit && !this.hasOption];
+    const [moves, replacesPublic] = [isMigration && this.hasOption, this.replacesPublic];
     if (replacesPublic) requireNoOther(survey);
+    if (!isExplicit) requireNoOtherOfRole(survey);
     if (home && decisions)
       return { ...options, home, decisions, isExplicit, moves, replacesPublic, alters: isMigration };
     throw new AyesError("invalid", "the search_path names no schema that exists and that this role may use", {

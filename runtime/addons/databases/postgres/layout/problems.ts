@@ -6,16 +6,16 @@ import { KEYS_TABLE } from "../../key-tables.js";
 import { shellWord } from "../../layout.js";
 import type { SchemaTool } from "../connection.js";
 import { literalOf } from "../dialect.js";
-import { EXPLICIT_NOTE } from "../schema.js";
+import { DEFAULT_SCHEMA } from "../schema.js";
 import type { Outdated } from "./outdated-functions.js";
 import { DRIZZLE_TABLE, PRISMA_TABLE, type Runner, type Survey, straySchemas } from "./survey.js";
 
 export function requireNotMoved({ markers, names, home }: Survey, schema: string | undefined): void {
   const marker = markers.find((one) => (schema === undefined ? one.isVisible : one.schema === home?.schema));
   if (!marker || names.length > 0) return;
-  const detail = `the database has no tables of Ayes in the schema "${marker.schema}", because they were moved to the schema "${marker.note}". Nothing was written`;
+  const detail = `the database has no tables of Ayes in the schema "${marker.schema}", because they were created in or moved to the schema "${marker.target}". Nothing was written`;
   throw new AyesError("invalid", detail, {
-    next: `pass { schema: "${marker.note}" } to the adapter, or --schema ${marker.note} to a command`,
+    next: `pass { schema: "${marker.target}" } to the adapter, or --schema ${marker.target} to a command`,
   });
 }
 
@@ -27,6 +27,12 @@ export function requireNoOther({ tables, names, home }: Survey): void {
   throw new AyesError("invalid", `the database has the tables of Ayes ${where}. Nothing was written`, {
     next: `pass { schema: "${other}" } to use them, or put that schema on the search_path. For a separate installation, pass another schema, such as "${home?.schema}". Commands take --schema`,
   });
+}
+
+/** A role that may write to the default installation can have used it before the role got its own schema, or it can be a new tenant. */
+export function requireNoOtherOfRole(survey: Survey): void {
+  const tables = survey.tables.filter(({ schema, mayWrite }) => schema === DEFAULT_SCHEMA && mayWrite);
+  if (survey.roleHidesPublic) requireNoOther({ ...survey, tables });
 }
 
 export async function requireNoStrays(runner: Runner, schema: string, { tables }: Survey): Promise<void> {
@@ -63,7 +69,7 @@ export async function requireAccess(runner: Runner, schema: string): Promise<voi
 
 /** For an adapter without the option. Other schemas can belong to tenants or to other applications, so nothing is refused. */
 export function warningsOf({ tables, home }: Survey, given: SchemaTool | undefined): string[] {
-  const logs = tables.filter(({ name, note }) => name === DECISIONS_TABLE && note === EXPLICIT_NOTE);
+  const logs = tables.filter(({ name, isExplicit }) => name === DECISIONS_TABLE && isExplicit);
   if (!home || logs.some(({ schema }) => schema === home.schema)) return [];
   const here = `the database keeps the tables of Ayes in the schema "${home.schema}"`;
   if (logs[0]) {

@@ -13,9 +13,9 @@ import { SEND_FUNCTION } from "../jobs/send-functions.js";
 import { dollarQuoted } from "../jobs/stored-function.js";
 import { ORDER_LOCKS } from "../keys/advisory-locks.js";
 import {
+  DEFAULT_KEY,
   DEFAULT_SCHEMA,
   decisionTableIn,
-  EXPLICIT_NOTE,
   FUNCTION_NAME,
   keyTablesIn,
   SEND_ALIAS,
@@ -24,7 +24,7 @@ import {
   writeFunctionIn,
 } from "../schema.js";
 import { replacingOutdated } from "./outdated-functions.js";
-import { type Schema, straySchemas } from "./survey.js";
+import { MOVED_TO, type Schema, straySchemas } from "./survey.js";
 import { droppingIn } from "./unsafe-insert.js";
 
 export type Plan = MigrationOptions & {
@@ -57,8 +57,8 @@ export function blockOf(plan: Plan): string {
     moves && moving(plan),
     refusingNewer(home),
     when(lacksTable(plan.decisions, DECISIONS_TABLE), [
-      ...(plan.replacesPublic ? guardingPublic(home) : refusingSecond(plan)),
-      ...decisionTableIn(plan.decisions.place, isExplicit),
+      ...refusingSecond(plan),
+      decisionTableIn(plan.decisions.place, plan.replacesPublic),
     ]),
     plan.alters && droppingIn(home.schema),
     ...(decisionsOnly ? [] : keysAndJobs(plan)),
@@ -102,28 +102,16 @@ export function functionsOf({ home, decisions, isExplicit }: Plan): Map<string, 
   return isExplicit ? functions.set(SEND_ALIAS, sendAliasIn(place)) : functions;
 }
 
-/** Leaves the same domain as a move, because all processes would prefer an installation that a process of 0.11.0 begins in `public`. */
-function guardingPublic({ schema }: Schema): string[] {
-  const [name, target] = [`public.${DECISIONS_TABLE}`, literalOf(schema)];
-  const hasTable = `not ${lacksTable({ schema: "public" }, DECISIONS_TABLE)}`;
-  return [
-    when(hasTable, [
-      "raise exception 'the tables of Ayes are in the schema public, so print this script with --schema public'",
-    ]),
-    when(`to_regtype('${name}') is null and has_schema_privilege('public', 'create')`, [
-      `create domain ${name} as text`,
-      `comment on domain ${name} is ${target}`,
-    ]),
-  ];
-}
-
 /** A script that was printed for another database must not create empty tables, which would hide the existing ones. */
-function refusingSecond({ decisions, isExplicit }: Plan): string[] {
-  const marked = `obj_description(to_regtype(${literalOf(decisions.place + DECISIONS_TABLE)}), 'pg_type')`;
-  const hasDefault = `not ${lacksTable({ schema: DEFAULT_SCHEMA }, DECISIONS_TABLE)}`;
+function refusingSecond({ decisions, isExplicit, replacesPublic }: Plan): string[] {
+  const marked = `(select ${MOVED_TO} from pg_type t where oid = to_regtype(${literalOf(decisions.place + DECISIONS_TABLE)}))`;
+  const orIn = (schema: string): string =>
+    when(`not ${lacksTable({ schema }, DECISIONS_TABLE)}`, [`source := '${schema}'`]);
+  const ofDefault = `coalesce(source, (select min(schemaname) from pg_indexes where indexname = '${DEFAULT_KEY}'))`;
   return [
     `source := ${marked}`,
-    ...(isExplicit || decisions.schema !== "public" ? [] : [when(hasDefault, [`source := '${DEFAULT_SCHEMA}'`])]),
+    ...(replacesPublic ? [orIn("public")] : []),
+    ...(decisions.schema === "public" ? [isExplicit ? `source := ${ofDefault}` : orIn(DEFAULT_SCHEMA)] : []),
     when("source is not null", [
       "raise exception 'the tables of Ayes are in the schema %, so print this script with --schema %', source, source",
     ]),
@@ -139,7 +127,7 @@ function refusingNewer(home: Schema): string {
 /**
  * Indexes, sequences and privileges move with their tables. Our functions name the old schema, so they are dropped, and created again by
  * the later steps. A domain takes the name of each table: a process of any release that lacks the option then cannot create a second,
- * empty installation there. Prisma and Drizzle ignore domains.
+ * empty installation there. The default value of each domain names the new schema. Prisma and Drizzle ignore domains.
  */
 function moving({ home, from }: Plan): string {
   const schema = literalOf(home.schema);
@@ -148,15 +136,13 @@ function moving({ home, from }: Plan): string {
     foreach item in array '{${TABLES.join(",")}}'::text[] loop
       execute format('drop domain if exists %I.%I', ${schema}, item);
       execute format('alter table if exists %I.%I set schema %I', source, item, ${schema});
-      execute format('create domain %I.%I as text', source, item);
-      execute format('comment on domain %I.%I is %L', source, item, ${schema});
+      execute format('create domain %I.%I as text default %L', source, item, ${schema});
     end loop;
     for item in select p.oid::regprocedure::text from pg_proc p join pg_namespace n on n.oid = pronamespace
       where nspname = source and ${IS_OUR_FUNCTION}
     loop
       execute 'drop routine ' || item;
     end loop;
-    comment on table ${home.place}${DECISIONS_TABLE} is '${EXPLICIT_NOTE}';
     for item in select distinct ${GRANTEE} from ${privilegesOn(home, DECISIONS_TABLE)} loop
       execute format('grant usage on schema %I to %s', ${schema}, item);
     end loop;

@@ -4,7 +4,8 @@ import { DECISIONS_TABLE } from "../../../../participants/decision-rows.js";
 import { KEYS_TABLE } from "../../key-tables.js";
 import type { Database } from "../connection.js";
 import { literalOf } from "../dialect.js";
-import { DEFAULT_SCHEMA, EXPLICIT_NOTE, TABLES } from "../schema.js";
+import { SEND_FUNCTION } from "../jobs/send-functions.js";
+import { DEFAULT_KEY, DEFAULT_SCHEMA, SEND_ALIAS, TABLES } from "../schema.js";
 
 export const PRISMA_TABLE = "_prisma_migrations";
 export const DRIZZLE_TABLE = "__drizzle_migrations";
@@ -13,12 +14,17 @@ export type Runner = Pick<Database<unknown>, "run">;
 
 /** `place` is the qualifier before a name in the schema, quoted as the server quotes it. */
 export type Schema = { schema: string; place: string };
-export type Found = Schema & { name: string; isVisible: boolean; note: string | undefined };
+/** `isExplicit`: the option or its default has chosen the schema, and not a search path. */
+export type Found = Schema & { name: string; isVisible: boolean; isExplicit: boolean; mayWrite: boolean };
+/** The installation that would be in `schema` is in `target`. */
+type Marker = { schema: string; isVisible: boolean; target: string };
 
 export type Survey = {
   tables: readonly Found[];
-  /** What a move has left behind. The note is the name of the new schema. */
-  markers: readonly Found[];
+  /** One for each schema that a move has left, and one for `public` if the default has replaced that schema. */
+  markers: readonly Marker[];
+  /** Whether the search path begins with the schema that has the role's name, and includes `public`. */
+  roleHidesPublic: boolean;
   /** Where the key tables are or would be created. Undefined if the search path has no usable schema. */
   home: Schema | undefined;
   /** Where the decision log is or would be created. */
@@ -29,6 +35,14 @@ export type Survey = {
 
 const NAMES = [...TABLES, PRISMA_TABLE, DRIZZLE_TABLE];
 
+/** The schema that a row `t` of `pg_type` names. Releases up to 0.12.0 have put it into a comment. */
+export const MOVED_TO = "coalesce(split_part(typdefault, chr(39), 2), obj_description(t.oid, 'pg_type'))";
+const HAS_PUBLIC = "'public' = any(current_schemas(false))";
+const IS_DEFAULT = `exists (select from pg_constraint where connamespace = n.oid and conname = '${DEFAULT_KEY}')`;
+/** A condition on the schema `n`. An installation on the search path has no alias. */
+const IS_EXPLICIT = `(${IS_DEFAULT} or exists (select from pg_proc
+        where pronamespace = n.oid and proname = '${SEND_ALIAS}' and strpos(prosrc, '${SEND_FUNCTION}') > 0))`;
+
 export function listOf(names: readonly string[]): string {
   return `(${names.map((name) => `'${name}'`).join(", ")})`;
 }
@@ -36,12 +50,17 @@ export function listOf(names: readonly string[]): string {
 export async function surveyOf(runner: Runner, schema: string | undefined): Promise<Survey> {
   const own = schema === undefined ? "current_schema()" : literalOf(schema);
   const { rows } =
-    await runner.run(`select kind, name::text, schema::text, quote_ident(schema) as quoted, visible::text, note from (
-      select 'table' as kind, relname as name, nspname as schema, pg_table_is_visible(c.oid) as visible, obj_description(c.oid, 'pg_class') as note
+    await runner.run(`select kind, name::text, schema::text, quote_ident(schema) as quoted, visible::text, explicit::text, writable::text,
+      target::text, (current_schema() = current_user and ${HAS_PUBLIC})::text as hides from (
+      select 'table' as kind, relname as name, nspname as schema, pg_table_is_visible(c.oid) as visible, ${IS_EXPLICIT} as explicit,
+          has_table_privilege(c.oid, 'insert') as writable, null as target
         from pg_class c join pg_namespace n on n.oid = relnamespace where relname in ${listOf(NAMES)}
-      union all select 'marker', typname, nspname, pg_type_is_visible(t.oid), obj_description(t.oid, 'pg_type')
+      union all select 'marker', typname, nspname, pg_type_is_visible(t.oid), null, null, ${MOVED_TO}
         from pg_type t join pg_namespace n on n.oid = typnamespace where typname = '${DECISIONS_TABLE}' and typtype = 'd'
-      union all select 'own', '', ${own}, true, null) found where schema is not null order by schema`);
+      union all select 'marker', conname, 'public',
+          ${HAS_PUBLIC} and (current_schema() <> current_user or has_table_privilege(conrelid, 'insert')), null, null, nspname::text
+        from pg_constraint join pg_namespace n on n.oid = connamespace where conname = '${DEFAULT_KEY}'
+      union all select 'own', '', ${own}, true, null, null, null) found where schema is not null order by name, schema`);
   const ofKind = (kind: string) => rows.filter((row) => row.kind === kind).map(foundIn);
   const tables = ofKind("table");
   const used = (name: string) =>
@@ -52,7 +71,8 @@ export async function surveyOf(runner: Runner, schema: string | undefined): Prom
     const { schema } = (name === DECISIONS_TABLE ? decisions : home) ?? {};
     return tables.some((table) => table.name === name && table.schema === schema);
   };
-  return { tables, markers: ofKind("marker"), home, decisions, names: TABLES.filter(has) };
+  const markers = rows.filter(({ kind }) => kind === "marker").map((row) => markerIn(row, tables));
+  return { tables, markers, roleHidesPublic: rows[0]?.hides === "true", home, decisions, names: TABLES.filter(has) };
 }
 
 /**
@@ -65,16 +85,23 @@ export async function defaultSchemaIn(runner: Runner): Promise<string | undefine
   if (names.length > 0) return undefined;
   // The marker stands for an installation that would otherwise be on the search path.
   const marker = markers.find(({ isVisible }) => isVisible);
-  if (marker) return marker.note === DEFAULT_SCHEMA ? DEFAULT_SCHEMA : undefined;
+  if (marker) return marker.target === DEFAULT_SCHEMA ? DEFAULT_SCHEMA : undefined;
   if (home?.schema !== "public") return undefined;
   if (tables.some(({ name }) => name === DECISIONS_TABLE)) return DEFAULT_SCHEMA;
   const { rows } = await runner.run("select current_user::text as role");
   return rows[0]?.role === DEFAULT_SCHEMA ? undefined : DEFAULT_SCHEMA;
 }
 
-function foundIn({ name, schema, quoted, visible, note }: Readonly<Record<string, unknown>>): Found {
-  const where = { schema: String(schema), place: `${quoted}.` };
-  return { ...where, name: String(name), isVisible: visible === "true", note: note ? String(note) : undefined };
+function foundIn({ name, schema, quoted, visible, explicit, writable }: Readonly<Record<string, unknown>>): Found {
+  const where = { schema: String(schema), place: `${quoted}.`, name: String(name) };
+  return { ...where, isVisible: visible === "true", isExplicit: explicit === "true", mayWrite: writable === "true" };
+}
+
+/** If a restore has dropped the comment with the target, the tables show it. Only the default schema is used without the option. */
+function markerIn({ schema, visible, target }: Readonly<Record<string, unknown>>, tables: readonly Found[]): Marker {
+  const schemas = tables.filter(({ name }) => name === DECISIONS_TABLE).map((table) => table.schema);
+  const found = schemas.includes(DEFAULT_SCHEMA) ? DEFAULT_SCHEMA : (schemas[0] ?? DEFAULT_SCHEMA);
+  return { schema: String(schema), isVisible: visible === "true", target: String(target ?? found) };
 }
 
 /**
@@ -82,11 +109,9 @@ function foundIn({ name, schema, quoted, visible, note }: Readonly<Record<string
  * another installation. So do those that were created with the option, and are on the search path only because a role has their schema's name.
  */
 export function straySchemas(schema: string, from?: string): string {
-  const isOfOption = `exists (select from pg_class d where d.relnamespace = n.oid and d.relname = '${DECISIONS_TABLE}'
-        and obj_description(d.oid, 'pg_class') = '${EXPLICIT_NOTE}')`;
   const isSource =
     from === undefined
-      ? `pg_table_is_visible(c.oid)\n      and not (nspname = current_user and ${isOfOption})`
+      ? `pg_table_is_visible(c.oid)\n      and not (nspname = current_user and ${IS_EXPLICIT})`
       : `nspname = ${literalOf(from)}`;
   return `select distinct nspname::text as name from pg_class c join pg_namespace n on n.oid = relnamespace
     where relname in ${listOf([DECISIONS_TABLE, KEYS_TABLE])} and ${isSource}

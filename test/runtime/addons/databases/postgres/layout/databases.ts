@@ -51,7 +51,7 @@ export async function startDatabases(root: Test, settings = {}) {
         return app;
       },
       /** Begins an installation in `public`, as the default of 0.11.0 did. */
-      beginInPublic: () => query(decisionTableIn("public.", false).join()),
+      beginInPublic: () => query(decisionTableIn("public.", false)),
       /** The schemas that have a table, sequence or function of Ayes. */
       async schemas(): Promise<string[]> {
         const rows = await query(`select nspname from pg_namespace n

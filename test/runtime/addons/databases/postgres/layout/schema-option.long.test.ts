@@ -2,7 +2,6 @@
 
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import { EXPLICIT_NOTE } from "../../../../../../runtime/addons/databases/postgres/schema.js";
 import type { LogEntry } from "../../../../../../runtime/api/log.js";
 import { type AyesError, mysql, pglite, postgres, sqlite } from "../../../../../../runtime/client.js";
 import { connect, join, open } from "../../../../../fixture.js";
@@ -11,7 +10,6 @@ import { EtcdServer, NO_ETCD } from "../../../../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../../../../servers/pglite-folder.js";
 import { NO_POSTGRES } from "../../../../../servers/postgres-server.js";
 import { t } from "../../../../../tap.js";
-import { NO_HISTORY, released } from "../../../../released.js";
 import { firstJob, startDatabases, TABLES } from "./databases.js";
 
 t.test("other databases and unusable names are refused", async (t) => {
@@ -142,9 +140,8 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("without a log, the warning is a process warning", async (t) => {
     const db = await create(t);
+    await db.join("ayes");
     await db.beginInPublic();
-    await db.query("create schema ayes create table ayes_decisions ()");
-    await db.query(`comment on table ayes.ayes_decisions is '${EXPLICIT_NOTE}'`);
     const emitted = t.capture(process, "emitWarning");
     await db.join();
     await db.join();
@@ -230,13 +227,6 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     },
   );
 
-  await t.test("a process of 0.11.0 cannot begin a second installation", { skip: NO_HISTORY }, async (t) => {
-    const [db, old] = [await create(t), await released()];
-    await (await db.join()).put("a", 1);
-    await t.rejects(old.join({ db: old.postgres(db.pool) }), { code: "invalid", message: /schema: "ayes"/ });
-    t.same(await db.schemas(), ["ayes"]);
-  });
-
   await t.test("an installation in public stays there, also for a printed migration", async (t) => {
     const [db, empty] = [await create(t), await create(t)];
     await db.beginInPublic();
@@ -254,14 +244,15 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const refusal = /are in the schema ayes, so print this script with --schema ayes/;
     await t.rejects(db.query(await scriptOf()), refusal);
     await t.rejects(db.query(await scriptOf(" --schema public")), refusal);
-    // An application that may not create objects in public leaves no domain there.
-    await db.query("drop domain public.ayes_decisions");
-    await t.rejects(db.query(await scriptOf()), refusal);
+    await t.rejects(db.join("public"), { code: "invalid", message: /Pass \{ schema: "ayes" \}/ });
     t.same(await db.schemas(), ["ayes"]);
     await db.query(await scriptOf(" --schema ayes"));
     t.equal((await (await db.join()).get("a")).value, 1, "the advice leads to the keys");
-    await db.query(await scriptOf(" --schema public"));
-    t.same(await db.schemas(), ["ayes", "public"], "a second installation is possible on request");
+    const named = await create(t);
+    await named.join("ayes");
+    await t.rejects(named.query(await scriptOf()), refusal);
+    await named.query(await scriptOf(" --schema public"));
+    t.same(await named.schemas(), ["ayes", "public"], "a second installation is possible on request");
   });
 
   await t.test("the default is refused next to an installation that the option has placed", async (t) => {
