@@ -13,14 +13,18 @@ type Appended<Last> = { last: Last; take(rows: readonly Row[]): void };
 export type KeptWrites = { isCertain: boolean; table: string | undefined };
 
 export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonly Statement[]> implements KeyBranch {
-  readonly handle: Handle;
+  readonly #handle: Handle;
   /** What all statements of the transaction function pass. */
   readonly gate: Gate;
   #appended: Appended<Last> | undefined;
 
   constructor({ handle, gate }: { handle: Handle; gate: Gate }) {
-    this.handle = handle;
+    this.#handle = handle;
     this.gate = gate;
+  }
+
+  get handle(): Handle {
+    return this.#handle;
   }
 
   abstract ask(statements: readonly Statement[]): Promise<readonly Row[]>;

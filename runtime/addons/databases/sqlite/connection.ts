@@ -36,8 +36,8 @@ const PRAGMAS =
   "pragma busy_timeout = 0; pragma locking_mode = normal; pragma fullfsync = 1; pragma checkpoint_fullfsync = 1";
 const SETTINGS = `${PRAGMAS}; pragma synchronous = full`;
 
-/** The connection that writes, in a transaction, until it is given back. `requireSafe` must precede the commit. */
-export type Held = { db: SqliteDatabase; leave(): void; requireSafe(): void };
+/** The connection that writes, in a transaction, until it is given back. */
+export type Held = { db: SqliteDatabase; leave(): void };
 
 export class SqliteFile {
   /** The path of the file as SQLite reports it. It is empty until the first connection has been opened. */
@@ -79,6 +79,11 @@ export class SqliteFile {
     return String((await this.read(switched))[0]?.journal_mode);
   }
 
+  /** Call it under the write lock. The function that it returns throws if another library has used the file since. */
+  watchLock(): () => void {
+    return this.guard.watchLock(this.#openReader);
+  }
+
   /** Whether a transaction waits for another one of this process. */
   get isWaitedFor(): boolean {
     return this.#waiting > 0;
@@ -86,11 +91,11 @@ export class SqliteFile {
 
   /** Begins a transaction, after those that came before. Until it ends, nobody else writes to the file. */
   begin(withinMs: number = PATIENCE_MS): Promise<Held> {
-    return this.#begin(withinMs, (held) => ({ ...held, requireSafe: this.guard.beginTransaction(this.#openReader) }));
+    return this.#begin(withinMs, (held) => held);
   }
 
   /** Calls `use` as soon as it has the lock. Code of the application that ran in between would block on that lock. */
-  async #begin<Answer>(withinMs: number, use: (held: Omit<Held, "requireSafe">) => Answer): Promise<Answer> {
+  async #begin<Answer>(withinMs: number, use: (held: Held) => Answer): Promise<Answer> {
     const until = performance.now() + withinMs;
     const leave = await this.#enter();
     try {

@@ -65,7 +65,13 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
     await this.scope();
     const held = await this.#file.begin(deadlineMs);
     try {
-      return new SqliteDecidingBranch({ held, txn, lay: this.#lay, ruleOut: () => ruleOut(held.db, txn) });
+      return new SqliteDecidingBranch({
+        file: this.#file,
+        held,
+        txn,
+        lay: this.#lay,
+        ruleOut: () => ruleOut(held.db, txn),
+      });
     } catch (error) {
       held.db.exec("rollback");
       held.leave();

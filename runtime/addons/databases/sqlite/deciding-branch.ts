@@ -6,7 +6,7 @@ import { committedText } from "../../../participants/decision-rows.js";
 import { AdapterBranch } from "../../../participants/sql-branch/branch.js";
 import type { Statement } from "../../../participants/sql-branch/fragment.js";
 import type { Row } from "../../../participants/sql-branch/key-branch.js";
-import { type Held, rollBack, rowsOf } from "./connection.js";
+import { type Held, rollBack, rowsOf, type SqliteFile } from "./connection.js";
 import { GuardedConnection } from "./drivers/guarded-connection.js";
 import { DECISIONS } from "./schema.js";
 
@@ -16,6 +16,7 @@ const ENDED =
   "a statement in the transaction function ended the transaction, so earlier statements may have been committed";
 
 type DecidingParts<Handle> = {
+  file: SqliteFile;
   held: Held;
   txn: string;
   lay(db: object): Handle;
@@ -27,6 +28,7 @@ export class SqliteDecidingBranch<Handle> extends AdapterBranch<Handle> implemen
   readonly #parts: DecidingParts<Handle>;
   readonly #guarded: GuardedConnection;
   #isOver = false;
+  #requireLock: (() => void) | undefined;
 
   constructor(parts: DecidingParts<Handle>) {
     const { held, lay } = parts;
@@ -35,6 +37,12 @@ export class SqliteDecidingBranch<Handle> extends AdapterBranch<Handle> implemen
     super({ handle: lay(guarded.handle), gate: guarded.gate });
     this.#parts = parts;
     this.#guarded = guarded;
+  }
+
+  /** From here on, code of the application runs under the lock. A plain write saves the 20 microseconds of that check. */
+  override get handle(): Handle {
+    if (!this.#isOver) this.#requireLock ??= this.#parts.file.watchLock();
+    return super.handle;
   }
 
   override seal(): void {
@@ -47,13 +55,14 @@ export class SqliteDecidingBranch<Handle> extends AdapterBranch<Handle> implemen
 
   /** Without other participants no decision is written, because no recovery will ask for it. */
   async commit(stores: readonly string[]): Promise<"committed" | "unknown"> {
-    const { held, txn } = this.#parts;
+    const { file, held, txn } = this.#parts;
     const { db } = held;
     this.#guarded.close();
     try {
       if (this.#guarded.gate.loss) throw this.#guarded.gate.loss;
       requireMark(db);
-      held.requireSafe();
+      file.guard.requireWal();
+      this.#requireLock?.();
       if (stores.length > 0) {
         db.prepare(`insert into ${DECISIONS} values (?, ?)`).run(txn, committedText(stores));
       }

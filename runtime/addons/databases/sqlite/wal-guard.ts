@@ -44,11 +44,10 @@ export class WalGuard {
     throw new AyesError("invalid", detail, { next: `${ONE_LIBRARY}. Then restart the process` });
   }
 
-  /** Call it under the write lock. The function that it returns throws if the transaction must not commit. */
-  beginTransaction(reader: SqliteDatabase | undefined): () => void {
+  /** No connection can commit while the writer has the lock, so the reader must see no new version. */
+  watchLock(reader: SqliteDatabase | undefined): () => void {
     const before = this.#versionIn(reader);
     return () => {
-      this.requireWal();
       const hasChanged = before !== undefined && (this.#versionIn(reader) ?? before) !== before;
       // A large transaction changes the version too, when it restarts the WAL. The WAL then has no committed pages.
       if (!reader || !hasChanged || checkpoint(reader) <= 0) return;
