@@ -110,7 +110,7 @@ export const CLAIM_RULES: Rules = {
     t.strictSame(await s.claim(), []);
   },
 
-  "an id deduplicates in every state, until a job that has not succeeded is removed": async (t, s) => {
+  "an id deduplicates in every state, until its job is removed": async (t, s) => {
     const again = () => s.send("again", { id: "order-7" });
     await s.write([s.sending("first", { id: "order-7" }), s.sending("second", { id: "order-7" })]);
     await Promise.all([again(), again()]);

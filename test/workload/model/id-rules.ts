@@ -59,8 +59,8 @@ function holds(job: Saga, { from, to }: TimedCommand): boolean {
   const endings = job.endings.filter((ending) => ending.from <= to);
   if (job.send.deduplicateMs === 0) return endings.length === 0 && mayEndAt(job) > to;
   const isCancelled = job.runs.some(({ end }) => end?.ending === "cancel" && end.at <= to);
-  // The replacement of a job takes over its id, and frees the id if it is cancelled or removed.
-  if (endings.some(({ replace }) => replace)) return false;
+  // The replacement of a job takes over its id, and frees the id if it is cancelled. A removal frees the id of a done job too.
+  if (endings.some(({ replace, kind }) => replace || kind.startsWith("remove"))) return false;
   return job.hasSucceeded === true || (endings.length === 0 && !isCancelled);
 }
 

@@ -277,8 +277,14 @@ for (const kind of ["remove", "cancel"] as const)
       .command({ kind }, true, isBad ? "committed" : "unknown")
       .send(plan("b")),
   );
-rejects("reused-id", "a removed done job that frees its id", (s, isBad) =>
-  s.send(plan("a")).start("a")[isBad ? "succeed" : "start"]("a").command({ kind: "remove" }).send(plan("b")).start("b"),
+rejects("reused-id", "a cancellation that frees the id of a done job, but not a removal", (s, isBad) =>
+  s
+    .send(plan("a"))
+    .start("a")
+    .succeed("a")
+    .command({ kind: isBad ? "cancel" : "remove" })
+    .send(plan("b"))
+    .start("b"),
 );
 rejects("event", "the approval of the previous job, but not one for a free id", (s, isBad) => {
   s.send(plan("a")).see("a", "waiting");
