@@ -139,6 +139,8 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       t.same(seen.sort(), ["follower", "replacement"]);
       await queue.remove("cancelled");
       t.equal(await queue.trySend("again", { id: "cancelled" }), "cancelled", "a removal frees the id");
+      await queue.remove("done");
+      t.equal(await queue.trySend("again", { id: "done" }), "done", "also that of a done job");
     },
   );
 
