@@ -25,6 +25,8 @@ export type StepRetry = {
 export type ChildOptions = Omit<JobOptions, "id" | "replace" | "deduplicateMs"> & {
   /** The compensation. It runs if the child has started, unless compensations of its own have undone the child. Default: none. */
   undo?: Undo | undefined;
+  /** Runs `undo` only if the child is done. A child that ends in another way must undo its own steps. Default: false. */
+  undoOnlyIfDone?: boolean | undefined;
 };
 
 /** Any queue that accepts `Input`, and whose jobs have a `Result`. */

@@ -12,7 +12,9 @@ export type RejectionObserver = (error: unknown, isLast?: boolean) => void;
 type WebEvents = Partial<Record<`${"add" | "remove"}EventListener`, (name: string, listener: WebListener) => void>>;
 type WebListener = (event: { reason: unknown }) => void;
 type Emit = EventEmitter["emit"];
-type Interception = { observers: Set<RejectionObserver>; restore(): void };
+/** Returns true for an event of the process that no listener may receive, and that Node must regard as handled. */
+type Claim = (event: string | symbol, details: readonly unknown[]) => boolean;
+type Interception = { observers: Set<RejectionObserver>; claims?: Set<Claim>; restore(): void };
 
 /** All copies of Ayes in a process share one wrapper. Separate wrappers would pile up whenever they end in the order of their start. */
 const INTERCEPTION = Symbol.for("ayes.rejections.1");
@@ -34,13 +36,22 @@ export function observeRejections(observe: RejectionObserver): () => void {
   };
 }
 
+/** The interception lasts as long as the process. It has no effect in Bun, which calls the listeners without `process.emit`. */
+export function interceptRejections(claim: Claim): void {
+  if (process.versions.bun) return;
+  observeRejections(() => undefined);
+  (Reflect.get(runInThisContext("process"), INTERCEPTION) as Interception).claims?.add(claim);
+}
+
 /** Wraps `emit` with an accessor, because signal-exit assigns a function that bypasses every wrapper newer than its import. */
 function interceptEmit(real: EventEmitter): Interception {
   const observers = new Set<RejectionObserver>();
+  const claims = new Set<Claim>();
   const originals = new WeakMap<Emit, Emit>();
   const wrap = (original: Emit): Emit => {
     function emit(this: unknown, ...event: Parameters<Emit>): boolean {
       const [name, error] = event;
+      for (const claim of claims) if (claim(name, event.slice(1))) return true;
       if (name === "unhandledRejection" || name === "uncaughtExceptionMonitor")
         for (const observe of observers) observe(error);
       return original.apply(this, event);
@@ -60,7 +71,7 @@ function interceptEmit(real: EventEmitter): Interception {
     Reflect.deleteProperty(real, "emit");
     if (isOwn) Reflect.set(real, "emit", originals.get(wrapper));
   };
-  const interception = { observers, restore };
+  const interception = { observers, claims, restore };
   Object.defineProperty(real, "emit", { get, set, configurable: true, enumerable: true });
   Object.defineProperty(real, INTERCEPTION, { value: interception, configurable: true });
   return interception;

@@ -92,8 +92,13 @@ export class JobReports {
   }
 
   notResumed(job: ClaimedJob, error: string): void {
-    const says = `${nameOf(job)} was suspended too early, and could not be resumed: ${error}. Resume it with "ayes jobs run"`;
+    const says = `${nameOf(job)} was suspended too early, and could not be resumed: ${error}. It runs again when it is due, or at once with "ayes jobs run"`;
     this.#report("background-failed", says, job);
+  }
+
+  missedStep(job: ClaimedJob, name: string): void {
+    const says = `the replay of ${nameOf(job)} has waited half of its deadlineMs for the handler to reach the finished step "${name}", and holds back the later steps. If a deployment has removed that step, a later attempt goes on without it. Otherwise put the slow work before the step into job.call()`;
+    this.#report("job-step-missed", says, job);
   }
 
   notHandedBack(queue: string, count: number, waitedMs: number): void {

@@ -101,6 +101,8 @@ export type UndoState = {
   isCovered?: true | undefined;
   /** It runs unless its call has stored a value, even after a pivot or the success of the saga. */
   unlessDone?: true | undefined;
+  /** It runs only if its child is done. */
+  onlyIfDone?: true | undefined;
   /** `undoAlone` sends a compensation from a copy of the row in a `run` of its own, which outlasts a saga that succeeds. */
   run?: string | undefined;
   originalRun?: string | undefined;
@@ -114,6 +116,12 @@ export type StepRow = Pick<StepInfo, "name" | "kind" | "state" | "startedAt"> & 
   order: number;
   /** Orders the steps by when they have settled. See `SettlementOrder`. */
   position?: number | undefined;
+  /** The position of the step whose outcome has led to this step without any timer or I/O in between, or zero. */
+  after?: number | undefined;
+  /** Identifies the source text of the handler that has begun the step. */
+  code?: string | undefined;
+  /** When a replay has first waited in vain for the handler to reach this step. See `MissedSteps`. */
+  missedAt?: number | undefined;
   finishedAt?: number | undefined;
   until?: number | undefined;
   error?: string | undefined;
@@ -130,7 +138,7 @@ export type StepRow = Pick<StepInfo, "name" | "kind" | "state" | "startedAt"> & 
   thrown?: StoredError | undefined;
   /** The first step that has begun, or was awaited with `strict`, after the handler had received a failure of this step. It stays. */
   followedBy?: string | undefined;
-  /** Set if the step has succeeded after the handler had seen it fail. */
+  /** Set if the step has succeeded after the handler had seen it fail, in a saga without `strict`. */
   hasRecovered?: true | undefined;
   /** The transaction of the step, its child or its event, if a database commits after this row. See `PendingCommits`. */
   txn?: string | undefined;

@@ -30,7 +30,7 @@ const ROWS_PER_COMMIT = 250;
 const MAX_ROUNDS = 10;
 
 export type Transit = (sagas: SagaTransitions, t: StoreTransaction) => Promise<unknown>;
-/** The key of a row whose compensation is not needed, because its child has not started or has undone itself. */
+/** The key of a row whose compensation is not needed, because its child has not started, has undone itself, or had to be done. */
 type Needless = { key: string; isCovered: true | undefined };
 type Source = { keys: KeyAccess; store: JobStore };
 type Parts = Source & { commit(work: Transit): Promise<void> };
@@ -152,7 +152,8 @@ async function needlessUndos({ keys, teardown }: Round, children: readonly Child
     const child = { ...found, row: (rows[index]?.value ?? found.row) as Child["row"] };
     if (hasSucceeded(child.row)) continue;
     const isUndone = await isUndoneByItself(keys, child);
-    if (isUndone || !mayHaveStarted(child)) dropped.push({ key: keyOf(child), isCovered: isUndone || undefined });
+    const isNeedless = child.row.undo?.onlyIfDone || isUndone || !mayHaveStarted(child);
+    if (isNeedless) dropped.push({ key: keyOf(child), isCovered: isUndone || undefined });
   }
   return dropped;
 }

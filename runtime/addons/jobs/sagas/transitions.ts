@@ -350,7 +350,9 @@ export type Suspended = { readonly lingerMs: number; readonly awaitsTeardown: bo
 
 /** Whether a compensation is certain to be needed. That of an unfinished child is needed only if the child has started. */
 function mustUndo(steps: readonly StepRow[]): boolean {
-  return heldUndos(steps).some((row) => !row.child || hasSucceeded(row) || row.child.end === "failed");
+  return heldUndos(steps).some(
+    (row) => !row.child || hasSucceeded(row) || (row.child.end === "failed" && !row.undo?.onlyIfDone),
+  );
 }
 
 async function nextToUndo(steps: NewestFirst): Promise<StepRow | undefined> {

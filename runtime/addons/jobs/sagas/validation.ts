@@ -18,7 +18,7 @@ import type { JobEvent } from "./layout.js";
 const CALL_FIELDS = ["undo", "undoIfFailed", "retry", "deadlineMs"];
 const STEP_FIELDS = ["undo", "pivot", "retry", "deadlineMs", "maxAttempts", "protocol", "replica", "signal"];
 
-export type CheckedUndo = { queue: string; data: Encoded };
+export type CheckedUndo = { queue: string; data: Encoded; onlyIfDone?: true | undefined };
 export type Step = {
   pivot: true | undefined;
   retry: RetryPolicy | undefined;
@@ -85,7 +85,10 @@ export async function checkCall(work: unknown, given: unknown = {}): Promise<Cal
 }
 
 export async function checkChild(id: string, queue: unknown, data: unknown, given: unknown = {}): Promise<Child> {
-  const { undo, ...options } = requireObject(given, "the options of a child");
+  const { undo, undoOnlyIfDone = false, ...options } = requireObject(given, "the options of a child");
+  if (typeof undoOnlyIfDone !== "boolean") throw mustBe("undoOnlyIfDone", "true or false", undoOnlyIfDone);
+  if (undoOnlyIfDone && undo === undefined)
+    throw new AyesError("invalid", "the option undoOnlyIfDone requires the option undo. The child was not sent");
   const refused = ["id", "replace", "deduplicateMs", "transaction"].find((name) => options[name] !== undefined);
   if (refused) {
     const detail = `job.child() does not take the option ${refused}, because it sends the child exactly once with an id of its own. The child was not sent`;
@@ -94,7 +97,8 @@ export async function checkChild(id: string, queue: unknown, data: unknown, give
   const named = namedQueue(queue);
   const job = checkNewJob(named.name, data, { ...options, id, deduplicateMs: 0 });
   await requireValidData(named, data);
-  return { job, undo: await checkUndo(undo) };
+  const checked = await checkUndo(undo);
+  return { job, undo: checked && { ...checked, onlyIfDone: undoOnlyIfDone || undefined } };
 }
 
 function checkRetry(retry: unknown): RetryPolicy | undefined {

@@ -26,7 +26,7 @@ import { deadLetterOf, type Failure, failureOf } from "../policy.js";
 import { type JobReports, nameOf } from "../reports.js";
 import { Steps } from "../sagas/attempt/steps.js";
 import { undoingOf } from "../sagas/inspection.js";
-import { stepUndoneBy } from "../sagas/layout.js";
+import { digest, stepUndoneBy } from "../sagas/layout.js";
 import type { Sagas } from "../sagas/sagas.js";
 import { checkDuration, type Task } from "../validation.js";
 import { alreadyCompleted, ENDED, HandlerEnded, NO_ID, NOT_AWAITED, notCommitted } from "./attempt-errors.js";
@@ -67,6 +67,7 @@ export class RunningJob {
   /** The job as the listeners get it, and its result before it is encoded. */
   #shown: JobAttempt<unknown>;
   #result: unknown;
+  #undoing: Undoing | undefined;
   readonly #receivedAt = performance.now();
 
   constructor(claimed: ClaimedJob, claimedAt: number, task: Task, context: Context) {
@@ -189,9 +190,9 @@ export class RunningJob {
       this.#shown = { ...this.#shown, data: sent };
       if (schema) this.#shown = { ...this.#shown, data: parsedBy(await schema["~standard"].validate(sent), DATA) };
       const { id } = this.claimed;
-      const undoing = stepUndoneBy(id) && (withoutTags(await undoingOf(this.#context.keys, id)) as Undoing | undefined);
+      if (stepUndoneBy(id)) this.#undoing = withoutTags(await undoingOf(this.#context.keys, id)) as Undoing | undefined;
       events.active(this.#shown);
-      const value = await handler(this.#jobWith(undoing));
+      const value = await handler(this.#job());
       // A step that the handler has not awaited must not fail unnoticed.
       const unseen = this.#steps && (await this.#steps.end());
       if (unseen?.length) return await this.#failBy(unseen[0]);
@@ -223,14 +224,14 @@ export class RunningJob {
     return this.#controller.signal;
   }
 
-  #jobWith(undoing: Undoing | undefined): Job<unknown, ReturningStore["transaction"]> {
+  #job(): Job<unknown, ReturningStore["transaction"]> {
     const { id, data, attempt, maxAttempts, sentAt, dueAt } = this.#shown;
     const [signal, saga] = [(): AbortSignal => this.#signal(), (): Steps => this.#saga()];
     return {
       id,
       data,
       attempt,
-      undoing,
+      undoing: this.#undoing,
       maxAttempts,
       sentAt,
       dueAt,
@@ -266,6 +267,19 @@ export class RunningJob {
     };
   }
 
+  /** The data are decoded again, because the handler may have changed them. */
+  async #dryRun(perform: (name: unknown) => Promise<unknown>): Promise<unknown> {
+    const { handler, schema } = this.#task;
+    const sent = decodePayload(this.claimed.data ?? "null");
+    const data = schema ? parsedBy(await schema["~standard"].validate(sent), DATA) : sent;
+    const end = (): never => {
+      throw new HandlerEnded(`the dry run of ${nameOf(this.claimed)} has ended`);
+    };
+    const steps = { step: perform, call: perform, sleep: perform, waitFor: perform, child: perform };
+    const others = { transaction: perform, progress: async () => undefined, retryAfter: end, fail: end, cancel: end };
+    return handler(Object.assign(this.#job(), { data }, steps, others));
+  }
+
   #saga(): Steps {
     this.#steps ??= new Steps({
       ...this.#context,
@@ -273,6 +287,8 @@ export class RunningJob {
       shown: this.#shown,
       signal: this.#signal(),
       deadlineMs: this.#task.policy.deadlineMs,
+      code: digest(String(this.#task.handler)).slice(0, 8),
+      dryRun: (perform) => this.#dryRun(perform),
       skippedMs: Math.max(0, this.#skippedUntil - this.claimed.startedAt),
       now: () => this.claimed.startedAt + Math.round(performance.now() - this.#receivedAt),
       whyNotRunning: () => this.#whyNotRunning(),
@@ -375,9 +391,12 @@ export class RunningJob {
 
   /** Every replay would throw the final failure of a step again, so the job is not retried. A chosen ending needs no backoff. */
   async #failBy(thrown: unknown): Promise<void> {
+    // If this fails, the failures stay final.
+    if (this.#steps) await this.#steps.reconsider(thrown).catch(() => undefined);
     const received = this.#steps?.received;
     const error = received?.originalOf(thrown) ?? thrown;
-    const ending = received?.blame(thrown) || this.#chosen ? this.#finalFailure(error) : this.#failure(error);
+    const isFinal = received?.blame(thrown) || this.#chosen;
+    const ending = isFinal ? this.#finalFailure(error, received?.whyFinal) : this.#failure(error);
     const chosen = (this.#chosen ?? ending) as Failure;
     if (this.#steps && this.isHeld && chosen.kind === "failed" && chosen.retryMs === undefined) {
       this.#chosen = chosen;
@@ -387,8 +406,9 @@ export class RunningJob {
     this.#end(ending);
   }
 
-  #finalFailure(thrown: unknown): Failure {
-    return deadLetterOf(this.claimed, reportOf(thrown), this.#task.policy, { thrown, job: this.#shown });
+  #finalFailure(thrown: unknown, whyFinal?: string): Failure {
+    const error = reportOf(thrown).replace(/$/m, () => (whyFinal ? ` (${whyFinal})` : ""));
+    return deadLetterOf(this.claimed, error, this.#task.policy, { thrown, job: this.#shown });
   }
 
   #failure(thrown: unknown, error: string = reportOf(thrown)): Ending {

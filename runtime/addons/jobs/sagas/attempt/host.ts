@@ -23,6 +23,10 @@ export type StepHost = {
   readonly deadlineMs: number;
   /** How far `skipDelays` has moved the clock of sleeps, timeouts and backoffs ahead of `now`. */
   readonly skippedMs: number;
+  /** Identifies the source text of the handler. A change in a function that the handler calls does not show. */
+  readonly code: string;
+  /** Calls the handler again with a job that changes nothing, and whose steps and transactions call `perform` instead. */
+  dryRun(perform: (name: unknown) => Promise<unknown>): Promise<unknown>;
   /** The time by the clock that decides when the job is due. */
   now(): number;
   /** Undefined while the attempt may start another step. */

@@ -32,10 +32,12 @@ import { restoredError, storedError } from "../stored-errors.js";
 import { ALREADY_ENDED } from "../transitions.js";
 import type { CheckedUndo } from "../validation.js";
 import { CHILD_CHECK_MS, type Outcome, type Reached, type StepHost } from "./host.js";
-import type { SettlementOrder } from "./settlement-order.js";
+import { MissedSteps } from "./missed-steps.js";
+import { SettlementOrder } from "./settlement-order.js";
 
 const MARKS_PER_COMMIT = 50;
 
+type Begun = Pick<StepRow, "name" | "kind" | "after">;
 type Followed = { row: StepRow; error: unknown; followedBy: string | undefined };
 export type Parts = { value?: Encoded | undefined; undo?: CheckedUndo | undefined };
 
@@ -51,6 +53,7 @@ export class Journal {
   /** Is set if the job has been retried. */
   repair: Repair | undefined;
   readonly #host: StepHost;
+  readonly #missed: MissedSteps;
   #loading: Promise<void> | undefined;
   /** Resolves when all calls of `markFollowed` have committed. */
   #marking: Promise<void> | undefined;
@@ -66,9 +69,10 @@ export class Journal {
   /** The commits that run none of the application's code take turns, because all of them write the head. */
   readonly #turns = new Semaphore(1);
 
-  constructor(host: StepHost, order: SettlementOrder) {
+  constructor(host: StepHost) {
     this.#host = host;
-    this.order = order;
+    this.#missed = new MissedSteps(host, this);
+    this.order = new SettlementOrder(this.#missed);
     this.run = runOf(host.job);
   }
 
@@ -85,9 +89,11 @@ export class Journal {
   }
 
   /** Resolves with the stored row of a step, or with a new row. */
-  async reach(name: string, kind: StepRow["kind"], isNested: boolean): Promise<Reached> {
+  async reach(begun: Begun, isNested: boolean): Promise<Reached> {
+    const { name, kind } = begun;
     this.#loading ??= this.#load().catch((error: unknown) => this.interrupt(error));
     await this.#loading;
+    this.noteReached(name);
     const stored = this.#rows.get(name);
     // A step that has only failed has written nothing, so a deployment may turn it into a call.
     const isUnused = stored?.kind === "step" && stored.state === "failed" && !stored.failures && kind === "call";
@@ -97,10 +103,15 @@ export class Journal {
       throw new AyesError("invalid", detail, { next: "give the changed step a new name" });
     }
     if (isNested) this.order.forget(name);
-    else this.order.reach(name);
-    const reached = { row: row ?? this.#newRow(name, kind), isNew: !row, isNested };
+    else if (row) this.order.reach(row);
+    const reached = { row: row ?? this.#newRow(begun), isNew: !row, isNested };
     if (this.#marking) await this.#marking;
     return reached;
+  }
+
+  /** Call this also for a step that is refused. */
+  noteReached(name: string): void {
+    this.#missed.noteReached(name);
   }
 
   rowOf(name: string): StepRow | undefined {
@@ -135,18 +146,25 @@ export class Journal {
     return this.#marking;
   }
 
+  /** Lets the next attempt run these failed steps again. */
+  async unmark(failed: readonly StepRow[]): Promise<void> {
+    const rows = failed.map((row) => ({ ...row, thrown: undefined, followedBy: undefined }));
+    await inBatches(rows, MARKS_PER_COMMIT, (some) => this.inTurn((t) => some.map((row) => this.write(t, row))));
+  }
+
   /** Whether a retry of the job has to let the child of this row run again. */
   reopensChild(row: StepRow): boolean {
     return row.child !== undefined && awaitsRepair(row, this.repair);
   }
 
-  #newRow(name: string, kind: StepRow["kind"]): StepRow {
+  #newRow({ name, kind, after }: Begun): StepRow {
     if (++this.#count > LIMITS.steps) {
       const detail = `${nameOf(this.#host.job)} has reached the limit of ${LIMITS.steps} steps. Step "${name}" did not run`;
       throw new AyesError("too-large", detail, { next: "send further jobs from a step, and let them do the rest" });
     }
     const key = this.#installation && digest(this.#installation, this.run, name);
-    return { name, kind, key, order: this.#nextOrder++, state: "started", startedAt: this.#host.now() };
+    const [{ code }, startedAt] = [this.#host, this.#host.now()];
+    return { name, kind, key, order: this.#nextOrder++, state: "started", startedAt, after, code };
   }
 
   async #load(): Promise<void> {
@@ -245,7 +263,7 @@ export class Journal {
     // A step that fails again keeps the position at which the handler has first seen it fail.
     if (isNested || (hasFailed && state === "failed")) return { ...row, state, finishedAt };
     const position = this.order.reserve(row.name, finishedAt);
-    return { ...row, state, finishedAt, position, hasRecovered: hasFailed || undefined };
+    return { ...row, state, finishedAt, position, hasRecovered: (hasFailed && !this.strict) || undefined };
   }
 
   commit<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T> {
@@ -277,7 +295,8 @@ export class Journal {
       if (row.undo?.data === true) t.del(partKey(name, "undo"));
       const data = writePart(t, partKey(name, "undo"), undo.data);
       const unlessDone = row.kind === "call" ? this.#undoesFailedCalls : undefined;
-      row.undo = { queue: undo.queue, data, state: "held", traceparent: job.traceparent, unlessDone };
+      const { queue, onlyIfDone } = undo;
+      row.undo = { queue, data, state: "held", traceparent: job.traceparent, unlessDone, onlyIfDone };
     }
     if (this.repair) row.repair = this.repair.id;
     t.put<StepRow>(stepKey(name), row);

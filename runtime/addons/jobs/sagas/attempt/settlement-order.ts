@@ -5,6 +5,7 @@
  * settles in a macrotask of its own, so the handler has reacted to one step before it sees the next.
  */
 
+import { isLater } from "../failures.js";
 import type { StepRow } from "../layout.js";
 
 /** A position is a time in microseconds, so the rows of earlier releases, which have only `finishedAt`, fit in between. */
@@ -12,27 +13,36 @@ const POSITIONS_PER_MS = 1000;
 
 type Turn = {
   position: number;
-  /** The handler has not reached an `expected` or `optional` step yet. Later steps wait for a while if it is `expected`. */
+  /** The handler has not reached an `expected` or `optional` step yet. Later steps wait for it if it is `expected`. */
   state: "expected" | "optional" | "reached";
+  /** The row from an earlier run. */
+  row?: StepRow;
   settle?: () => void;
   /** The steps of a `catch` block are not reached again when the step that had failed has succeeded. */
   hasRecovered?: boolean | undefined;
 };
 
+/** An expected step that holds up a later step. It `isBypassed` if the handler has reached a step that used to come only after it. */
+export type Gap = { row: StepRow; isBypassed: boolean };
+/** `check` is called every `intervalMs` while no step can settle because of these gaps. It returns whether to call it again. */
+export type GapWatcher = { intervalMs: number; check(gaps: Gap[], waitedMs: number): boolean };
+
 export class SettlementOrder {
   /** The turns from earlier runs and from this run, by the names of their steps. Both maps are sorted by position. */
   readonly #recorded = new Map<string, Turn>();
   readonly #live = new Map<string, Turn>();
+  readonly #reached: StepRow[] = [];
   readonly #unordered: (() => void)[] = [];
-  readonly #patienceMs: number;
+  readonly #watcher: GapWatcher | undefined;
   #last = 0;
   #patience: NodeJS.Timeout | undefined;
   /** False when no promise can settle now. */
   isMoving = false;
+  /** The position of the step to which the handler is reacting, or zero. */
+  current = 0;
 
-  /** The handler may be doing other work before it reaches a recorded step. After `patienceMs`, the step counts as removed. */
-  constructor(patienceMs: number) {
-    this.#patienceMs = patienceMs;
+  constructor(watcher?: GapWatcher) {
+    this.#watcher = watcher;
   }
 
   load(rows: readonly StepRow[]): void {
@@ -42,15 +52,17 @@ export class SettlementOrder {
     for (const row of settled.sort((one, other) => positionOf(one) - positionOf(other))) {
       this.#last = positionOf(row);
       this.#recorded.set(row.name, {
+        row,
         position: this.#last,
         state: row.position === undefined ? "optional" : "expected",
       });
     }
   }
 
-  reach(name: string): void {
-    const turn = this.#recorded.get(name);
+  reach(row: StepRow): void {
+    const turn = this.#recorded.get(row.name);
     if (turn) turn.state = "reached";
+    this.#reached.push(row);
   }
 
   /** Returns the next position. All later steps wait until this step settles or releases it. */
@@ -88,6 +100,13 @@ export class SettlementOrder {
     if (this.#patience) this.#move();
   }
 
+  /** No longer waits for this step. It keeps its turn if the handler reaches it in time. */
+  skip(name: string): void {
+    const turn = this.#recorded.get(name);
+    if (turn?.state === "expected") turn.state = "optional";
+    this.#move();
+  }
+
   /** A step that has failed before and has run again can have two turns. */
   #keepTurnOf(row: StepRow): Turn | undefined {
     for (const turns of [this.#recorded, this.#live]) {
@@ -107,6 +126,7 @@ export class SettlementOrder {
       if (!settle) return;
       this.#move();
       settle();
+      queueMicrotask(() => process.nextTick(() => (this.current = 0)));
     });
   }
 
@@ -116,21 +136,33 @@ export class SettlementOrder {
   }
 
   #takeNext(): (() => void) | undefined {
-    let hasGap = false;
+    const missing: StepRow[] = [];
     for (const [name, turn] of this.#turns()) {
-      hasGap ||= turn.state === "expected";
+      if (turn.state === "expected") missing.push(turn.row as StepRow);
       if (turn.state !== "reached") continue;
       if (!turn.settle) return undefined;
-      if (hasGap && !turn.hasRecovered) {
-        this.#patience = setTimeout(() => this.stopExpecting(), this.#patienceMs);
-        return undefined;
-      }
-      if (hasGap) this.stopExpecting(turn.position);
+      if (missing.length > 0 && !turn.hasRecovered) return void this.#watch(missing, 0);
+      if (missing.length > 0) this.stopExpecting(turn.position);
       this.forget(name);
+      this.current = turn.position;
       return turn.settle;
     }
     return undefined;
   }
+
+  #watch(missing: readonly StepRow[], waitedMs: number): void {
+    const watcher = this.#watcher;
+    if (!watcher) return;
+    this.#patience = setTimeout(() => {
+      const bypassed = missing.findLastIndex((row) => this.#reached.some((later) => hasLedTo(row, later)));
+      const gaps = missing.map((row, index) => ({ row, isBypassed: index <= bypassed }));
+      if (watcher.check(gaps, waitedMs + watcher.intervalMs)) this.#watch(missing, waitedMs + watcher.intervalMs);
+    }, watcher.intervalMs);
+  }
+}
+
+function hasLedTo(row: StepRow, later: StepRow): boolean {
+  return later.after === undefined ? isLater(later, row) : later.after === row.position;
 }
 
 function positionOf({ position, finishedAt = 0 }: StepRow): number {

@@ -19,15 +19,13 @@ import {
 } from "../validation.js";
 import { Actions } from "./actions.js";
 import { type Call, enclosingCall, requireOutsideCall } from "./call.js";
+import { reachesAll } from "./dry-run.js";
 import { type Outcome, type Reached, type StepHost, timerNow } from "./host.js";
 import { Journal } from "./journal.js";
 import { ReceivedFailures } from "./received-failures.js";
-import { SettlementOrder } from "./settlement-order.js";
 import { Suspension } from "./suspension.js";
 import { Waits } from "./waits.js";
 
-/** How long a replay waits for the handler to reach the step that has settled next, before it takes that step to be removed. */
-const PATIENCE_MS = 3000;
 const WAITING_METHODS: Partial<Record<StepRow["kind"], string>> = { sleep: "sleep", wait: "waitFor", child: "child" };
 
 type Run = (reached: Reached) => Promise<Outcome>;
@@ -52,7 +50,7 @@ export class Steps implements KnownSteps {
 
   constructor(host: StepHost) {
     this.#host = host;
-    this.#journal = new Journal(host, new SettlementOrder(Math.min(PATIENCE_MS, host.deadlineMs / 4)));
+    this.#journal = new Journal(host);
     this.received = new ReceivedFailures(this.#journal);
     this.#suspension = new Suspension(host, this.#journal, this.received);
     this.#actions = new Actions(host, this.#journal, this.#suspension);
@@ -146,6 +144,19 @@ export class Steps implements KnownSteps {
       if (state === "failed" && retryAt !== undefined) reports.droppedRetry(job, kind, name);
   }
 
+  /** Call this with the error that ends the attempt. If no later step depends on the failures in that error, they are no longer final. */
+  async reconsider(thrown: unknown): Promise<void> {
+    const [journal, { received }] = [this.#journal, this];
+    const withheld = received.blame(thrown) ? received.doubtful : [];
+    if (withheld.length === 0 || !journal.strict || this.#host.whyNotRunning()) return;
+    const rows = journal.known.filter(({ name }) => !this.#nested.has(name));
+    const outcomeOf = (row: StepRow): Outcome | undefined =>
+      isFinal(row) ? journal.outcomeOf(row) : received.all.find(({ step }) => step.name === row.name);
+    await journal.readValues(rows.filter(({ state }) => state === "done"));
+    const steps = rows.map((row) => ({ row, outcome: withheld.includes(row) ? undefined : outcomeOf(row) }));
+    if (await reachesAll(this.#host, steps, thrown)) await journal.unmark(withheld);
+  }
+
   /**
    * Call this before the job is dead-lettered for this error. Resolves with true if the job must run again instead, because its last retry
    * has left out an older failure that turns out to be unhandled.
@@ -220,19 +231,17 @@ export class Steps implements KnownSteps {
   }
 
   async #replayOrRun(given: unknown, kind: StepRow["kind"], run: Run, call?: Call): Promise<Outcome> {
-    const isNested = call !== undefined;
+    const [isNested, after] = [call !== undefined, this.#journal.order.current];
     const name = checkStepName(given, this.#used);
+    this.#journal.noteReached(name);
     if (kind in WAITING_METHODS) requireOutsideCall(this.#host, `job.${WAITING_METHODS[kind]}("${name}")`);
     // A stored step that this attempt refuses may still be the fallback of a failure, so it does not count as reached.
     if (this.#suspension.state === "ending" || this.#host.whyNotRunning()) this.#used.delete(name);
-    if (this.#suspension.state === "ending")
-      throw new AyesError("invalid", `step "${name}" cannot start, because the handler has ended`);
-    if (!this.#host.whyNotRunning()) this.received.noteProgress(name, call);
-    if (this.#completing.size > 0) await Promise.allSettled(this.#completing);
-    const reason = this.#host.whyNotRunning();
-    if (reason) throw new AyesError("declined", reason);
+    if (this.#suspension.state === "ending") throw tooLate(name);
+    const admission = this.#admit(name, call);
+    if (admission) await admission;
     try {
-      const reached = await this.#journal.reach(name, kind, isNested);
+      const reached = await this.#journal.reach({ name, kind, after }, isNested);
       // An earlier attempt of the enclosing call may have received the value already.
       if (isNested) await this.#journal.readValues([reached.row]);
       return await this.#outcomeOf(reached, run);
@@ -240,6 +249,26 @@ export class Steps implements KnownSteps {
       this.#journal.order.forget(name);
       throw error;
     }
+  }
+
+  /** Throws or rejects if the step must not start. Returns nothing if it can start at once. */
+  #admit(name: string, call: Call | undefined): Promise<void> | undefined {
+    const requireRunning = (): void => {
+      const reason = this.#host.whyNotRunning();
+      if (reason) throw new AyesError("declined", reason);
+    };
+    requireRunning();
+    const completing = [...this.#completing];
+    const proceed = (): Promise<void> | undefined => {
+      if (this.#suspension.isAbandoned(name)) {
+        this.#used.delete(name);
+        throw tooLate(name);
+      }
+      this.received.noteProgress(name, call);
+      return completing.length > 0 ? Promise.allSettled(completing).then(requireRunning) : undefined;
+    };
+    const reaction = call ? undefined : this.received.reactionToFailure();
+    return reaction ? reaction.then(proceed) : proceed();
   }
 
   async #outcomeOf(reached: Reached, run: Run): Promise<Outcome> {
@@ -252,6 +281,10 @@ export class Steps implements KnownSteps {
     if (await waiting.catch((error: unknown) => this.#journal.interrupt(error))) return outcome;
     throw new AyesError("declined", host.whyNotRunning());
   }
+}
+
+function tooLate(name: string): AyesError {
+  return new AyesError("invalid", `step "${name}" cannot start, because the handler has ended`);
 }
 
 function isFinal({ state, thrown }: StepRow): boolean {

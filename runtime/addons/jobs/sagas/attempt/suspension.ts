@@ -4,6 +4,7 @@ import { AyesError } from "../../../../api/errors.js";
 import { LIMITS } from "../../../../api/limits.js";
 import { deferred } from "../../../../async/deferred.js";
 import { NoticingPromise } from "../../../../async/noticing-promise.js";
+import { isUnhandled } from "../../../../async/reported-errors.js";
 import { observeStartedWork } from "../../../../async/started-work.js";
 import { compact } from "../../../../support/defined-properties.js";
 import { messageOf } from "../../../../support/thrown-values.js";
@@ -21,6 +22,8 @@ const OTHER_WORK_MS = 5000;
 const MIN_LINGER_MS = 500;
 /** When a job that could not free the group of a failed child tries again. */
 const FREEING_RETRY_MS = 5000;
+/** A suspended job is replayed after this multiple of the time for which its steps have not changed. That makes nine replays in ten years. */
+const REPLAY_FACTOR = 4;
 
 /** `retries` is set for a step or call with the option `retry`, and `call` for a step within a call. */
 export type Traits = { isWait: boolean; retries: boolean; call: Call | undefined };
@@ -54,6 +57,7 @@ export class Suspension {
   #activeAt = 0;
   #timer: NodeJS.Timeout | undefined;
   #hasGoneOn = false;
+  #hasThrown = false;
 
   constructor(host: StepHost, journal: Journal, failures: ReceivedFailures) {
     this.#failures = failures;
@@ -69,7 +73,7 @@ export class Suspension {
     const promise = new NoticingPromise<unknown>((resolve, reject) => {
       const onOutcome = (outcome: Outcome): void =>
         this.#journal.order.settle(outcome.row, () => {
-          this.#failures.noteOutcome(step, outcome);
+          this.#failures.noteOutcome(step, outcome, this.#open.size === 1);
           this.#settle(step, () => ("error" in outcome ? reject(outcome.error) : resolve(outcome.value)));
         });
       work.then(onOutcome, (error: unknown) => onOutcome({ error }));
@@ -156,8 +160,17 @@ export class Suspension {
     const forgotten = this.awaitForgotten(({ isWait }) => hasReturned && !isWait);
     if (forgotten) await forgotten;
     this.state = "ending";
+    this.#hasThrown = !hasReturned;
     if (!this.#isIdle) await this.#ended.promise;
-    return this.#failures.all.flatMap(({ step, error }) => (!step.promise.isHeard || step.isForgotten ? [error] : []));
+    const { all } = this.#failures;
+    // Node reports a rejection, and a late listener, only after the current microtasks.
+    if (all.length > 0) await new Promise(setImmediate);
+    return all.flatMap(({ step, error }) => (isIgnored(step, error) || step.isForgotten ? [error] : []));
+  }
+
+  /** Whether the handler has thrown while one of its branches awaits this step. */
+  isAbandoned(name: string): boolean {
+    return this.#hasThrown && [...this.#open].some((step) => step.name === name && step.promise.isHeard);
   }
 
   /** Call this when the attempt is over. */
@@ -204,7 +217,7 @@ export class Suspension {
     const host = this.#host;
     this.state = "suspended";
     for (const { step, row, error } of this.#failures.all) {
-      if (step.promise.isHeard) continue;
+      if (!isIgnored(step, error)) continue;
       // The awaited event may depend on the failed step. Another attempt repeats that step, unless its failure is final.
       if (!row?.thrown) host.interrupt(error);
       else if (!row.child) host.reports.unawaitedFailure(host.job, messageOf(error));
@@ -213,6 +226,9 @@ export class Suspension {
     const delays = pauses.map(({ kind, until = now + LIMITS.ttlMs }) =>
       kind === "child" ? CHILD_CHECK_MS : until - now,
     );
+    // Other work of the handler may still be open. `wentOn` resumes the job after it, unless the process ends first.
+    const changedAt = Math.max(...this.#journal.known.map(({ startedAt, finishedAt = startedAt }) => finishedAt));
+    delays.push(Math.max(host.deadlineMs, REPLAY_FACTOR * (now - changedAt)));
     const latest = [...this.#stepErrors.values()].sort((one, other) => one.at - other.at).at(-1);
     const suspend = (maxMs: number = LIMITS.ttlMs): void =>
       host.suspend(Math.max(0, Math.min(maxMs, ...delays)), pauses, latest);
@@ -234,4 +250,8 @@ export class Suspension {
         () => suspend(FREEING_RETRY_MS),
       );
   }
+}
+
+function isIgnored(step: Step, error: unknown): boolean {
+  return !step.promise.isHeard || isUnhandled(error);
 }

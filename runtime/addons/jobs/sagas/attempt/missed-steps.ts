@@ -1,0 +1,85 @@
+/**
+ * Decides whether a replay may go on without a finished step that its handler has not reached. The handler may be doing slow work before
+ * that step, and the step may have won a race. So time alone never suffices within an attempt: something must show that the code has changed.
+ */
+
+import { commit } from "../../key-requests.js";
+import { type Head, headKey, type StepRow, stepKey } from "../layout.js";
+import type { StepHost } from "./host.js";
+import type { Journal } from "./journal.js";
+import type { Gap, GapWatcher } from "./settlement-order.js";
+
+/** How long a replay waits for a step although the code has changed. */
+const PATIENCE_MS = 3000;
+/** Without any sign of a change, a step counts as removed when two attempts that are this far apart have waited for it in vain. */
+const REMOVED_AFTER_MS = 5 * 60_000;
+
+export class MissedSteps implements GapWatcher {
+  readonly intervalMs: number;
+  readonly #host: StepHost;
+  readonly #journal: Journal;
+  /** The steps that this attempt has waited for in vain. */
+  readonly #missed = new Set<string>();
+  #writes: Promise<void> = Promise.resolve();
+
+  constructor(host: StepHost, journal: Journal) {
+    this.intervalMs = Math.min(PATIENCE_MS, host.deadlineMs / 4);
+    this.#host = host;
+    this.#journal = journal;
+  }
+
+  check(gaps: Gap[], waitedMs: number): boolean {
+    const host = this.#host;
+    if (host.whyNotRunning()) {
+      // The handler may wait for ever, and the compensation of a cancelled job waits for the end of this attempt.
+      host.suspend(0, []);
+      return false;
+    }
+    for (const gap of gaps) {
+      if (this.#mayBeRemoved(gap)) this.#journal.order.skip(gap.row.name);
+      else if (waitedMs >= host.deadlineMs / 2 && !this.#missed.has(gap.row.name)) this.#miss(gap.row);
+    }
+    return true;
+  }
+
+  /** A handler that reaches a step still has it, even if its attempt has timed out by then. */
+  noteReached(name: string): void {
+    const row = this.#journal.rowOf(name);
+    if (row?.missedAt !== undefined) this.#store(row, { missedAt: undefined });
+  }
+
+  /** The steps of a `catch` block are not reached either once the failed step has run again. */
+  #mayBeRemoved({ row, isBypassed }: Gap): boolean {
+    const { strict, repair, known } = this.#journal;
+    const mayHaveRecovered = !strict || (repair !== undefined && known.some(({ followedBy }) => followedBy));
+    return isBypassed || mayHaveRecovered || (row.code ?? this.#host.code) !== this.#host.code;
+  }
+
+  #miss(row: StepRow): void {
+    const [host, { name, missedAt }] = [this.#host, row];
+    this.#missed.add(name);
+    if (missedAt !== undefined && host.now() - missedAt >= REMOVED_AFTER_MS) {
+      // No later replay waits for a step without a position.
+      this.#store(row, { missedAt: undefined, position: undefined });
+      this.#journal.order.skip(name);
+      return;
+    }
+    host.reports.missedStep(host.job, name);
+    if (missedAt === undefined) this.#store(row, { missedAt: host.now() });
+  }
+
+  /** It needs no lease. If a write fails, the next attempt repeats it. */
+  #store(row: StepRow, fields: Partial<StepRow>): void {
+    const [{ job, keys }, key] = [this.#host, stepKey({ run: this.#journal.run, order: row.order })];
+    Object.assign(this.#journal.rowOf(row.name) ?? row, fields);
+    const write = (): Promise<void> =>
+      commit(keys, async (t) => {
+        const [{ value: head }, { value: stored }] = await Promise.all([
+          t.get<Head>(headKey(job)),
+          t.get<StepRow>(key),
+        ]);
+        if (stored && head?.sentAt === job.sentAt && head.state === "open") t.put(key, { ...stored, ...fields });
+      });
+    this.#writes = this.#writes.then(write).catch(() => undefined);
+  }
+}
