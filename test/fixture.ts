@@ -242,7 +242,11 @@ function generousQueue(queue: object): object {
 }
 
 function generousHandler(handler: unknown): unknown {
-  return typeof handler === "function" ? (job: object) => handler(extendDeadlines(job, { transaction: 1 })) : handler;
+  if (typeof handler !== "function") return handler;
+  // A saga notes the source text of its handler.
+  return Object.assign((job: object) => handler(extendDeadlines(job, { transaction: 1 })), {
+    toString: () => String(handler),
+  });
 }
 
 function extendDeadlines(owner: object, positions: Positions): object {

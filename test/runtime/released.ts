@@ -41,9 +41,9 @@ export function releasedPackage(commit = LAST_RELEASE): Promise<string> {
 }
 
 /** Resolves with only the library of the release. It can join a database or connect to a server, but not open a cluster. */
-export async function released(): Promise<Library> {
-  const kept = await builtOnce(`library-${LAST_RELEASE}-${version}`, async () => {
-    const folder = unpack();
+export async function released(commit = LAST_RELEASE): Promise<Library> {
+  const kept = await builtOnce(`library-${commit}-${version}`, async () => {
+    const folder = unpack([], commit);
     await build({
       entryPoints: [`${folder}/runtime/client.ts`],
       outdir: `${folder}/built`,

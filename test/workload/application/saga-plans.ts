@@ -18,6 +18,8 @@ const LEVELS = 3;
 const MOST_JOBS = 6;
 /** This many consecutive calls of `reuse` share an id, so that different processes meet at it. */
 const CALLS_PER_ID = 3;
+/** Longer than a replay waits for a step after the code has changed. */
+const SLOW_READ_MS = 3200;
 
 type Draft = Pick<Call, "requests" | "command" | "scripts">;
 /** The chances that an action has a compensation, that it fails, and that a stage has a shape. Only a tree without compensations can be retried. */
@@ -137,6 +139,8 @@ export class SagaPlans {
     const random = this.#random;
     const prefix = `s${plan.stages.length}`;
     const shape = this.#shape(prefix);
+    if (!shape.after && random.chance(0.3)) shape.limit = random.whole(1, 2);
+    if (random.chance(0.3)) shape.meanwhile = stepNamed(`${prefix}-meanwhile`, 250);
     const actions = Array.from({ length: random.whole(2, 3) }, (_, index): Action => {
       const name = `${prefix}b${index}`;
       const place = { token: `${plan.token}.${name}`, queue: random.pick(SAGA_QUEUES) };
@@ -172,7 +176,7 @@ export class SagaPlans {
     const kind = random.pick(["work", "work", "work", "work", "pivot", "race", "sleep", "wait", "backoff"] as const);
     const hasUndo = random.chance(this.#style.undo);
     if (kind === "pivot") return [{ kind: "step", name, ms: 0, pivot: true }];
-    if (kind === "race") return [{ kind, name, ms: 150, hasUndo }];
+    if (kind === "race") return [{ kind, name, ms: 150, hasUndo, readMs: random.pick([0, SLOW_READ_MS]) }];
     if (kind === "sleep") return [{ kind, name, ms: random.pick([100, 700]) }];
     if (kind === "wait" && !actionsOf(plan).some((action) => action.kind === kind))
       return [{ kind, name: EVENT, ms: 1000 }];

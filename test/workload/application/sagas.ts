@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Semaphore } from "../../../runtime/async/semaphore.js";
 import type { Job, JobOptions, StoreTransaction } from "../../../runtime/client.js";
 import type { Fact } from "../model/history.js";
 import { BACKOFF_MS, LEASE_MS, policyOf, SAGA_QUEUES, UNDO_QUEUE } from "../model/queues.js";
@@ -24,7 +25,16 @@ const HOUR_MS = 3_600_000;
 const RATIONED_CHILDREN = 8;
 const PLAIN: Shape = { gather: "all", error: "rethrow", cleanUp: [] };
 
+const GATHERERS: Record<Shape["gather"], (branches: Promise<void>[]) => Promise<unknown>> = {
+  all: (branches) => Promise.all(branches),
+  allSettled: (branches) => Promise.allSettled(branches),
+  race: (branches) => Promise.race(branches),
+  any: (branches) => Promise.any(branches),
+};
+
 let runs = 0;
+/** How often this process has reached each race. Only its first replay is slow. */
+const raceRuns = new Map<string, number>();
 
 export function startSagaWorkers(application: Application): void {
   const { store, history } = application;
@@ -118,11 +128,14 @@ class SagaRun {
   }
 
   async #stage(actions: readonly Action[], shape: Shape): Promise<void> {
-    const { gather, error, block, cleanUp, after } = shape;
-    const failures = await failuresOf(
-      gather,
-      actions.map((action) => this.#settle(action)),
+    const { gather, error, block, cleanUp, after, limit, meanwhile } = shape;
+    const limiter = limit && new Semaphore(limit);
+    const branches = actions.map((action) =>
+      limiter ? limiter.run(() => this.#settle(action)) : this.#settle(action),
     );
+    const gathered = GATHERERS[gather](branches);
+    if (meanwhile) await this.#settle(meanwhile);
+    const failures = await failuresOf(gather, gathered);
     // The next attempt repeats an action whose failure is not final, so the handler must not go on from it.
     for (const failure of failures) if (!this.#finals.has(failure)) throw failure;
     if (block === "finally" || failures.length > 0) for (const step of cleanUp) await this.#settle(step);
@@ -176,7 +189,11 @@ class SagaRun {
       return action.isDetached ? Promise.race([result, job.sleep(`${name} timeout`, ms)]) : result;
     }
     const ask = (carrier: string, ms: number) => this.#call({ kind: "call", name: `${name} ${carrier}`, ms });
-    return this.#step(`book ${await Promise.race([ask("rail", ms), ask("road", 0)])}`, { ...action, ms: 0 });
+    const race = `${job.data.token} ${name}`;
+    raceRuns.set(race, (raceRuns.get(race) ?? 0) + 1);
+    const read = action.readMs && raceRuns.get(race) === 2 && sleep(action.readMs);
+    const winner = await Promise.race([ask("rail", ms), read ? read.then(() => ask("road", 0)) : ask("road", 0)]);
+    return this.#step(`book ${winner}`, { ...action, ms: 0 });
   }
 
   #step(name: string, action: Action): Promise<unknown> {
@@ -228,16 +245,10 @@ class SagaRun {
 }
 
 /** Resolves with the errors that the handler gets from this way of awaiting the branches. */
-async function failuresOf(gather: Shape["gather"], branches: Promise<void>[]): Promise<Error[]> {
-  if (gather === "allSettled")
-    return (await Promise.allSettled(branches)).flatMap((end) => (end.status === "rejected" ? [end.reason] : []));
+async function failuresOf(gather: Shape["gather"], gathered: Promise<unknown>): Promise<Error[]> {
   try {
-    await (gather === "all"
-      ? Promise.all(branches)
-      : gather === "race"
-        ? Promise.race(branches)
-        : Promise.any(branches));
-    return [];
+    const ends = (await gathered) as PromiseSettledResult<void>[];
+    return gather === "allSettled" ? ends.flatMap((end) => (end.status === "rejected" ? [end.reason] : [])) : [];
   } catch (error) {
     return gather === "any" ? (error as AggregateError).errors : [error as Error];
   }

@@ -28,6 +28,8 @@ export type Action = {
   isDetached?: boolean;
   /** The child has the queue and the group of an ancestor that waits for it, so it could never start. */
   isBlocked?: boolean;
+  /** In a replay of this race, the branch that usually wins first does other work for this long. */
+  readMs?: number;
 };
 
 /** How the handler awaits the actions of a stage, and what it does with their final failures. */
@@ -40,6 +42,10 @@ export type Shape = {
   cleanUp: Action[];
   /** The step that follows a stage with optional actions. It depends on the failures that the handler has received by then. */
   after?: Action;
+  /** A limiter lets only this many branches run at the same time. */
+  limit?: number;
+  /** The handler awaits this step before it awaits the gathered branches. */
+  meanwhile?: Action;
 };
 
 /** `fail` and `throw` apply only during the outage. After it, the handler ends with `commit`. */
@@ -129,7 +135,7 @@ export type SagaFact =
 
 export function actionsOf({ stages, shapes = {} }: Plan): Action[] {
   const ofStages = stages.flat().flatMap((action) => [action, action.fallback, action.next]);
-  const ofShapes = Object.values(shapes).flatMap(({ cleanUp, after }) => [...cleanUp, after]);
+  const ofShapes = Object.values(shapes).flatMap(({ cleanUp, after, meanwhile }) => [...cleanUp, after, meanwhile]);
   return [...ofStages, ...ofShapes].filter((action) => action !== undefined);
 }
 

@@ -116,7 +116,7 @@ export type StepRow = Pick<StepInfo, "name" | "kind" | "state" | "startedAt"> & 
   order: number;
   /** Orders the steps by when they have settled. See `SettlementOrder`. */
   position?: number | undefined;
-  /** The position of the step whose outcome has led to this step without any timer or I/O in between, or zero. */
+  /** The position of the step whose outcome has led to this step without any timer or I/O in between, -1 for the handler's start, or 0. */
   after?: number | undefined;
   /** Identifies the source text of the handler that has begun the step. */
   code?: string | undefined;

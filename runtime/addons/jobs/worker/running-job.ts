@@ -60,6 +60,7 @@ export class RunningJob {
   /** Ends the attempt. It is undefined before the handler starts and after the attempt has ended. */
   #settle: ((ending: Ending | undefined) => void) | undefined;
   #hasStarted = false;
+  #isStarting = false;
   /** Created by the first step. */
   #steps: Steps | undefined;
   /** See `SkippedTime`. */
@@ -192,7 +193,10 @@ export class RunningJob {
       const { id } = this.claimed;
       if (stepUndoneBy(id)) this.#undoing = withoutTags(await undoingOf(this.#context.keys, id)) as Undoing | undefined;
       events.active(this.#shown);
-      const value = await handler(this.#job());
+      this.#isStarting = true;
+      const running = handler(this.#job());
+      this.#isStarting = false;
+      const value = await running;
       // A step that the handler has not awaited must not fail unnoticed.
       const unseen = this.#steps && (await this.#steps.end());
       if (unseen?.length) return await this.#failBy(unseen[0]);
@@ -288,6 +292,7 @@ export class RunningJob {
       signal: this.#signal(),
       deadlineMs: this.#task.policy.deadlineMs,
       code: digest(String(this.#task.handler)).slice(0, 8),
+      isStarting: () => this.#isStarting,
       dryRun: (perform) => this.#dryRun(perform),
       skippedMs: Math.max(0, this.#skippedUntil - this.claimed.startedAt),
       now: () => this.claimed.startedAt + Math.round(performance.now() - this.#receivedAt),

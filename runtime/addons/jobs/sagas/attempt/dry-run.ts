@@ -31,7 +31,7 @@ export async function reachesAll(host: StepHost, steps: readonly Scripted[], thr
     over.promise.catch(reject);
     if (unreached.delete(name) && unreached.size === 0) complete.resolve();
     if (!row || !outcome) return promise;
-    order.reach(row);
+    order.reach(row.name);
     order.settle(row, () => ("error" in outcome ? reject(outcome.error) : resolve(outcome.value)));
     return promise;
   };

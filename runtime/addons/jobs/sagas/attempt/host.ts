@@ -27,6 +27,8 @@ export type StepHost = {
   readonly code: string;
   /** Calls the handler again with a job that changes nothing, and whose steps and transactions call `perform` instead. */
   dryRun(perform: (name: unknown) => Promise<unknown>): Promise<unknown>;
+  /** True until the handler has reached its first `await`. */
+  isStarting(): boolean;
   /** The time by the clock that decides when the job is due. */
   now(): number;
   /** Undefined while the attempt may start another step. */

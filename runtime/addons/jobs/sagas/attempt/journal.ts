@@ -103,8 +103,9 @@ export class Journal {
       throw new AyesError("invalid", detail, { next: "give the changed step a new name" });
     }
     if (isNested) this.order.forget(name);
-    else if (row) this.order.reach(row);
+    else this.order.reach(name);
     const reached = { row: row ?? this.#newRow(begun), isNew: !row, isNested };
+    if (!isNested) this.#missed.reached.push(reached.row);
     if (this.#marking) await this.#marking;
     return reached;
   }

@@ -4,10 +4,11 @@
  */
 
 import { commit } from "../../key-requests.js";
+import { isLater } from "../failures.js";
 import { type Head, headKey, type StepRow, stepKey } from "../layout.js";
 import type { StepHost } from "./host.js";
 import type { Journal } from "./journal.js";
-import type { Gap, GapWatcher } from "./settlement-order.js";
+import type { GapWatcher } from "./settlement-order.js";
 
 /** How long a replay waits for a step although the code has changed. */
 const PATIENCE_MS = 3000;
@@ -16,6 +17,7 @@ const REMOVED_AFTER_MS = 5 * 60_000;
 
 export class MissedSteps implements GapWatcher {
   readonly intervalMs: number;
+  readonly reached: StepRow[] = [];
   readonly #host: StepHost;
   readonly #journal: Journal;
   /** The steps that this attempt has waited for in vain. */
@@ -28,17 +30,15 @@ export class MissedSteps implements GapWatcher {
     this.#journal = journal;
   }
 
-  check(gaps: Gap[], waitedMs: number): boolean {
+  check(missing: readonly StepRow[], waitedMs: number): boolean {
     const host = this.#host;
     if (host.whyNotRunning()) {
       // The handler may wait for ever, and the compensation of a cancelled job waits for the end of this attempt.
       host.suspend(0, []);
       return false;
     }
-    for (const gap of gaps) {
-      if (this.#mayBeRemoved(gap)) this.#journal.order.skip(gap.row.name);
-      else if (waitedMs >= host.deadlineMs / 2 && !this.#missed.has(gap.row.name)) this.#miss(gap.row);
-    }
+    if (missing.some((row) => this.#mayBeRemoved(row))) for (const { name } of missing) this.#journal.order.skip(name);
+    else if (waitedMs >= host.deadlineMs / 2) for (const row of missing) this.#miss(row);
     return true;
   }
 
@@ -49,14 +49,16 @@ export class MissedSteps implements GapWatcher {
   }
 
   /** The steps of a `catch` block are not reached either once the failed step has run again. */
-  #mayBeRemoved({ row, isBypassed }: Gap): boolean {
+  #mayBeRemoved(row: StepRow): boolean {
     const { strict, repair, known } = this.#journal;
     const mayHaveRecovered = !strict || (repair !== undefined && known.some(({ followedBy }) => followedBy));
-    return isBypassed || mayHaveRecovered || (row.code ?? this.#host.code) !== this.#host.code;
+    const hasOtherCode = row.code !== undefined && row.code !== this.#host.code;
+    return mayHaveRecovered || hasOtherCode || this.reached.some((other) => bypasses(other, row));
   }
 
   #miss(row: StepRow): void {
     const [host, { name, missedAt }] = [this.#host, row];
+    if (this.#missed.has(name)) return;
     this.#missed.add(name);
     if (missedAt !== undefined && host.now() - missedAt >= REMOVED_AFTER_MS) {
       // No later replay waits for a step without a position.
@@ -64,7 +66,7 @@ export class MissedSteps implements GapWatcher {
       this.#journal.order.skip(name);
       return;
     }
-    host.reports.missedStep(host.job, name);
+    if (this.#missed.size === 1) host.reports.missedStep(host.job, name);
     if (missedAt === undefined) this.#store(row, { missedAt: host.now() });
   }
 
@@ -82,4 +84,14 @@ export class MissedSteps implements GapWatcher {
       });
     this.#writes = this.#writes.then(write).catch(() => undefined);
   }
+}
+
+/** Whether a step used to follow directly on the missing step, or has later taken the place at which the missing step had begun. */
+function bypasses(step: StepRow, missing: StepRow): boolean {
+  const { after, startedAt } = step;
+  if (after === undefined) return isLater(step, missing);
+  if (after === 0) return false;
+  // The place of a step from an earlier release is unknown.
+  const hasSamePlace = after === (missing.after ?? after) && startedAt > (missing.finishedAt ?? startedAt);
+  return after === missing.position || hasSamePlace;
 }

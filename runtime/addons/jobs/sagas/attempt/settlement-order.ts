@@ -5,7 +5,6 @@
  * settles in a macrotask of its own, so the handler has reacted to one step before it sees the next.
  */
 
-import { isLater } from "../failures.js";
 import type { StepRow } from "../layout.js";
 
 /** A position is a time in microseconds, so the rows of earlier releases, which have only `finishedAt`, fit in between. */
@@ -22,16 +21,13 @@ type Turn = {
   hasRecovered?: boolean | undefined;
 };
 
-/** An expected step that holds up a later step. It `isBypassed` if the handler has reached a step that used to come only after it. */
-export type Gap = { row: StepRow; isBypassed: boolean };
-/** `check` is called every `intervalMs` while no step can settle because of these gaps. It returns whether to call it again. */
-export type GapWatcher = { intervalMs: number; check(gaps: Gap[], waitedMs: number): boolean };
+/** `check` is called every `intervalMs` while the `missing` steps hold up a later step. It returns whether to call it again. */
+export type GapWatcher = { intervalMs: number; check(missing: readonly StepRow[], waitedMs: number): boolean };
 
 export class SettlementOrder {
   /** The turns from earlier runs and from this run, by the names of their steps. Both maps are sorted by position. */
   readonly #recorded = new Map<string, Turn>();
   readonly #live = new Map<string, Turn>();
-  readonly #reached: StepRow[] = [];
   readonly #unordered: (() => void)[] = [];
   readonly #watcher: GapWatcher | undefined;
   #last = 0;
@@ -59,10 +55,9 @@ export class SettlementOrder {
     }
   }
 
-  reach(row: StepRow): void {
-    const turn = this.#recorded.get(row.name);
+  reach(name: string): void {
+    const turn = this.#recorded.get(name);
     if (turn) turn.state = "reached";
-    this.#reached.push(row);
   }
 
   /** Returns the next position. All later steps wait until this step settles or releases it. */
@@ -154,15 +149,9 @@ export class SettlementOrder {
     const watcher = this.#watcher;
     if (!watcher) return;
     this.#patience = setTimeout(() => {
-      const bypassed = missing.findLastIndex((row) => this.#reached.some((later) => hasLedTo(row, later)));
-      const gaps = missing.map((row, index) => ({ row, isBypassed: index <= bypassed }));
-      if (watcher.check(gaps, waitedMs + watcher.intervalMs)) this.#watch(missing, waitedMs + watcher.intervalMs);
+      if (watcher.check(missing, waitedMs + watcher.intervalMs)) this.#watch(missing, waitedMs + watcher.intervalMs);
     }, watcher.intervalMs);
   }
-}
-
-function hasLedTo(row: StepRow, later: StepRow): boolean {
-  return later.after === undefined ? isLater(later, row) : later.after === row.position;
 }
 
 function positionOf({ position, finishedAt = 0 }: StepRow): number {

@@ -26,6 +26,8 @@ import { ReceivedFailures } from "./received-failures.js";
 import { Suspension } from "./suspension.js";
 import { Waits } from "./waits.js";
 
+/** Stands for the start of the handler in the field `after` of a row. */
+const AT_START = -1;
 const WAITING_METHODS: Partial<Record<StepRow["kind"], string>> = { sleep: "sleep", wait: "waitFor", child: "child" };
 
 type Run = (reached: Reached) => Promise<Outcome>;
@@ -231,7 +233,8 @@ export class Steps implements KnownSteps {
   }
 
   async #replayOrRun(given: unknown, kind: StepRow["kind"], run: Run, call?: Call): Promise<Outcome> {
-    const [isNested, after] = [call !== undefined, this.#journal.order.current];
+    const isNested = call !== undefined;
+    const after = this.#host.isStarting() ? AT_START : this.#journal.order.current;
     const name = checkStepName(given, this.#used);
     this.#journal.noteReached(name);
     if (kind in WAITING_METHODS) requireOutsideCall(this.#host, `job.${WAITING_METHODS[kind]}("${name}")`);

@@ -1,11 +1,12 @@
 /** Workers of the last release leave trees of sagas unfinished, or run them next to workers of this checkout. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type * as ayes from "../../../../../runtime/client.js";
 import { library as current, generous, type Library } from "../../../../fixture.js";
 import { SKIP, startSqlServer } from "../../../../servers/sql-servers.js";
 import { type Test, t } from "../../../../tap.js";
-import { NO_HISTORY, released } from "../../../released.js";
+import { NO_HISTORY, OLDEST_SERVER, released } from "../../../released.js";
 import { byOldRules } from "./old-rules.js";
 import "../warnings.js";
 
@@ -71,16 +72,18 @@ function count(t: ayes.StoreTransaction, effect: string): void {
   t.add(`effect ${effect}`, 1);
 }
 
-async function checkEffects(t: Test, app: Store, ids: readonly string[]): Promise<void> {
+async function checkEffects(t: Test, app: Store, ids: readonly string[], common: string[] = []): Promise<void> {
   const effects: string[] = [];
   for await (const { key, value } of app.scanAll({ prefix: "effect " })) effects.push(`${key} ${value}`);
-  const wanted = ids.flatMap((id) => (EFFECTS[id.split("-")[0] ?? ""] ?? []).map((name) => `effect ${id} ${name} 1`));
+  const wanted = ids.flatMap((id) =>
+    (EFFECTS[id.split("-")[0] ?? ""] ?? common).map((name) => `effect ${id} ${name} 1`),
+  );
   t.same(effects.sort(), wanted.sort());
 }
 
 t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
   const server = await startSqlServer(t, "PostgreSQL");
-  const joinBoth = async (t: Test): Promise<[Store, Store]> => {
+  const joinBoth = async (t: Test, commit?: string): Promise<[Store, Store]> => {
     const database = await server.database();
     const join = async (release: Library): Promise<Store> => {
       const app = (await generous(release.join)({ db: database.store({}, false, release) })) as Store;
@@ -88,7 +91,7 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
       await app.put("joined", true);
       return app;
     };
-    return [await join(await released()), await join(current)];
+    return [await join(await released(commit)), await join(current)];
   };
 
   await t.test("one retry ends the trees that the last release has left", async (t) => {
@@ -105,6 +108,29 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL || NO_HISTORY }, async (t) => {
     await shop.drain(app);
     t.match(await roots.counts(), { done: 3, cancelled: 1, waiting: 0, failed: 0 });
     await checkEffects(t, app, ids);
+  });
+
+  await t.test("the sagas that 0.12.0 has suspended run to their end", async (t) => {
+    const [old, app] = await joinBoth(t, OLDEST_SERVER);
+    const order = (isUpgraded: boolean) => async (job: Job) => {
+      const step = (name: string) => job.step(name, (t) => count(t, `${job.id} ${name}`));
+      if (job.id !== "removed" || !isUpgraded) await step("audit");
+      await job.call("card", () => isUpgraded || Promise.reject(new Error("declined"))).catch(() => step("wallet"));
+      const read = job.id === "slow" && isUpgraded ? sleep(3500) : Promise.resolve();
+      const approval = read.then(() => job.waitFor("approval"));
+      const winner = await Promise.race([approval, job.sleep("timeout", 60_000).then(() => "refund")]);
+      await job.sleep("delivery", 120_000);
+      await job.waitFor("rating");
+      await step(String(winner));
+    };
+    const [ids, roots] = [["removed", "slow"], app.queue<string>("roots")];
+    for (const id of ids) await old.queue("roots").send("", { id });
+    for (const id of ids) await old.queue("roots").notify(id, "approval", "ship");
+    await old.queue<string>("roots").drain(order(false), { ...WORK, skipDelays: true });
+    await old.close();
+    for (const id of ids) await roots.notify(id, "rating");
+    t.same(await roots.drain(order(true), WORK), { done: 2, failed: 0 });
+    await checkEffects(t, app, ids, ["audit", "wallet", "ship"]);
   });
 
   await t.test("workers of both releases share trees", async (t) => {
