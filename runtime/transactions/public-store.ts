@@ -178,7 +178,10 @@ function committedValue(result: Ended): unknown {
 /** Anything but a function is passed on, so that the worker refuses it. */
 function publicHandler(given: unknown, aborts: Aborts): JobHandler<unknown, unknown> {
   const handler = given as JobHandler<unknown, unknown>;
-  return typeof given === "function" ? (job) => handler(withCheckedCalls("job", publicJob(job, aborts))) : handler;
+  if (typeof given !== "function") return handler;
+  const wrapper: typeof handler = (job) => handler(withCheckedCalls("job", publicJob(job, aborts)));
+  // A saga notes the source text of the application's handler.
+  return Object.assign(wrapper, { toString: () => String(handler) });
 }
 
 /** A step or transaction that fails also fails the job's attempt, whether or not the handler has awaited it. */

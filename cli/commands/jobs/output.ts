@@ -46,7 +46,7 @@ export function jobsText(view: View, jobs: readonly ListedJob[], selected: strin
   return harmlessTable(view, header, rows);
 }
 
-/** Such a saga is stored as due in ten years, which means nothing to a person. */
+/** Such a saga is due only for its next replay, which means nothing to a person. */
 function waitsWithoutLimit({ dueAt = 0, waitingFor }: JobStatus): boolean {
   return dueAt > Date.now() && waitingFor !== undefined && waitingFor.every(({ until }) => until === undefined);
 }

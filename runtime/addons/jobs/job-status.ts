@@ -61,7 +61,8 @@ function waitingStatusOf({ attempt, dueAt = 0, waitingFor = [] }: Described, now
     const detail = children.length === 1 ? `for the child "${children[0]?.name}"` : `for ${children.length} children`;
     return { label: "waiting", detail, tone: "accent" };
   }
-  if (waitingFor.length > 0) return { label: "sleeping", detail: `until ${timeText(dueAt)}`, tone: "faint" };
+  const wakesAt = Math.min(...waitingFor.map(({ until = dueAt }) => until));
+  if (waitingFor.length > 0) return { label: "sleeping", detail: `until ${timeText(wakesAt)}`, tone: "faint" };
   if (attempt === 0) return { label: "delayed", detail: `until ${timeText(dueAt)}`, tone: "faint" };
   return { label: "retrying", detail: `at ${timeText(dueAt)}`, tone: "warn" };
 }

@@ -13,7 +13,7 @@ const POLL_MS = 120;
 const SLOW_POLL_MS = 500;
 const PATIENCE_MS = 15_000;
 /** Only a long backoff ends later than this. */
-const FAR_MS = 600_000;
+const FAR_MS = 300_000;
 /** A tree causes dozens of commits after its send has returned. Without this limit, a slow machine would never catch up. */
 const MAX_TREES = 3;
 

@@ -263,10 +263,7 @@ export class Steps implements KnownSteps {
     requireRunning();
     const completing = [...this.#completing];
     const proceed = (): Promise<void> | undefined => {
-      if (this.#suspension.isAbandoned(name)) {
-        this.#used.delete(name);
-        throw tooLate(name);
-      }
+      if (this.#suspension.isAbandoned(name)) throw tooLate(name);
       this.received.noteProgress(name, call);
       return completing.length > 0 ? Promise.allSettled(completing).then(requireRunning) : undefined;
     };

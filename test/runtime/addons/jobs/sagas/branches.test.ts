@@ -4,6 +4,7 @@ import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { until } from "../../../../../cli/terminal/polling.js";
+import { statusOf } from "../../../../../runtime/addons/jobs/job-status.js";
 import { jobsIn } from "../../../../../runtime/addons/jobs/jobs.js";
 import { runOf, type StepRow, stepKey } from "../../../../../runtime/addons/jobs/sagas/layout.js";
 import { deferred } from "../../../../../runtime/async/deferred.js";
@@ -132,6 +133,12 @@ scenario("a job whose other work never ends runs again after its deadline", asyn
   const handler = (job: Job) => Promise.race([job.waitFor("stop"), build()]);
   await using _ = s.queue.work(handler, { deadlineMs: 1000, backoffMs: 0 });
   t.equal(await s.queue.result("b", { deadlineMs: 120_000 }), "report", "also if that happens twice");
+});
+
+scenario("a sleeping job shows the end of its sleep, and not its next replay", async (t, s) => {
+  await s.queue.drain((job) => job.sleep("nap", HOUR_MS));
+  const job = await s.get();
+  t.equal(statusOf(job, Date.now(), String).detail, `until ${job.waitingFor?.[0]?.until}`);
 });
 
 const WITHOUT_FALLBACK: Record<string, (mail: (to: string) => Promise<unknown>) => Promise<unknown>> = {
