@@ -4,7 +4,7 @@
  * without the failure. A step that it still reaches does not depend on the failure. No function of a step runs, and nothing is written.
  */
 
-import { within } from "../../../../async/deadline.js";
+import { TIMED_OUT, within } from "../../../../async/deadline.js";
 import { deferred } from "../../../../async/deferred.js";
 import { handled } from "../../../../async/handled-promises.js";
 import { takeResponsibilityFor } from "../../../../async/reported-errors.js";
@@ -38,7 +38,9 @@ export async function reachesAll(host: StepHost, steps: readonly Scripted[], thr
   const tookMs = host.now() - host.job.startedAt;
   const patienceMs = Math.min(tookMs + ALLOWANCE_MS, (host.deadlineMs - tookMs) / 3);
   const ended = host.dryRun(perform).catch(() => undefined);
-  await within(patienceMs, Promise.race([complete.promise, ended]));
+  const verdict = Promise.race([complete.promise, ended]);
+  // The event loop may have been blocked while outcomes were still to be delivered.
+  while ((await within(patienceMs, verdict)) === TIMED_OUT) if (!order.isMoving) break;
   const isComplete = unreached.size === 0;
   unreached.clear();
   takeResponsibilityFor(thrown);

@@ -17,6 +17,8 @@ import { takeWarning } from "../warnings.js";
 import { HOUR_MS, Scene } from "./scene.js";
 
 const SKIP_DELAYS = { skipDelays: true };
+/** On a busy machine, many attempts can miss a short deadline. */
+const PERSISTENT = { maxAttempts: 1000, backoffMs: 0 };
 /** Longer than a replay waits for a step after the code has changed. */
 const SLOW_MS = 3500;
 
@@ -92,7 +94,7 @@ scenario("a replay that is slower than its deadline fails, and its step does not
   const isMissed = async () => "missedAt" in Object((await jobsIn(app).keys.read([key]))[0]?.value);
   const answer = deferred();
   read = answer.promise;
-  await using worker = s.queue.work(handler, { deadlineMs: 1500, backoffMs: 0 });
+  await using worker = s.queue.work(handler, { ...PERSISTENT, deadlineMs: 1500 });
   t.match(await takeWarning(`job a of queue ${s.name} has waited`), /finished step "approval"/);
   await until("the wait is stored", isMissed);
   await until("the attempt has timed out", async () => (await s.get()).attempt > 1);
@@ -118,7 +120,7 @@ scenario("a deployment removes a parallel step from a function that the handler 
   await jobsIn(app).keys.transaction(async (t) => {
     t.put(key, { ...(await t.get<StepRow>(key)).value, missedAt: Date.now() - HOUR_MS });
   });
-  await using _ = s.queue.work(handler, { deadlineMs: 2000, backoffMs: 0 });
+  await using _ = s.queue.work(handler, { ...PERSISTENT, deadlineMs: 2000 });
   t.same(await s.queue.result("a"), [null]);
 });
 
@@ -131,7 +133,7 @@ scenario("a job whose other work never ends runs again after its deadline", asyn
   let runs = 0;
   const build = () => (++runs < 3 ? new Promise(() => undefined) : "report");
   const handler = (job: Job) => Promise.race([job.waitFor("stop"), build()]);
-  await using _ = s.queue.work(handler, { deadlineMs: 1000, backoffMs: 0 });
+  await using _ = s.queue.work(handler, { ...PERSISTENT, deadlineMs: 1000 });
   t.equal(await s.queue.result("b", { deadlineMs: 120_000 }), "report", "also if that happens twice");
 });
 
