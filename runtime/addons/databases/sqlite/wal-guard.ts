@@ -15,6 +15,8 @@ export class WalGuard {
   #path = "";
   /** SQLite keeps no locks on the WAL file, so closing this descriptor releases none. */
   #descriptor: number | undefined;
+  /** Some file systems count no links. */
+  #isLinked = false;
   #isDeleted = false;
   readonly #versions = new WeakMap<SqliteDatabase, SqliteStatement>();
 
@@ -23,6 +25,7 @@ export class WalGuard {
     if (this.#descriptor !== undefined) return;
     this.#path = path;
     this.#descriptor = tryOr(undefined, () => openSync(`${path}-wal`, "r"));
+    this.#isLinked = this.#descriptor !== undefined && fstatSync(this.#descriptor).nlink > 0;
   }
 
   stop(): void {
@@ -33,7 +36,7 @@ export class WalGuard {
 
   /** Throws if a commit would go into a deleted file. */
   requireWal(): void {
-    this.#isDeleted ||= this.#descriptor !== undefined && fstatSync(this.#descriptor).nlink === 0;
+    this.#isDeleted ||= this.#isLinked && this.#descriptor !== undefined && fstatSync(this.#descriptor).nlink === 0;
     this.requireNoneDeleted();
   }
 
