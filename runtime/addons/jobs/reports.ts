@@ -97,7 +97,7 @@ export class JobReports {
   }
 
   missedStep(job: ClaimedJob, name: string): void {
-    const says = `the replay of ${nameOf(job)} has waited half of its deadlineMs for the handler to reach the finished step "${name}", and holds back the later steps. If a deployment has removed that step, a later attempt goes on without it. Otherwise put the slow work before the step into job.call()`;
+    const says = `the replay of ${nameOf(job)} has waited half of its deadlineMs for the handler to reach the finished step "${name}", and holds back the later steps. If the handler no longer takes that step, a later attempt goes on without it. Otherwise put the slow work before the step into job.call()`;
     this.#report("job-step-missed", says, job);
   }
 

@@ -1,6 +1,7 @@
 /** What a handler is told when its attempt has ended, or cannot complete the job. */
 
 import { AyesError, type Uncommitted } from "../../../api/errors.js";
+import { takeResponsibilityFor } from "../../../async/reported-errors.js";
 import { messageOf } from "../../../support/thrown-values.js";
 import type { ClaimedJob } from "../job-store.js";
 import { nameOf } from "../reports.js";
@@ -18,7 +19,13 @@ export function notCommitted(last: PromiseSettledResult<unknown> | undefined): E
 }
 
 /** Thrown by `job.retryAfter()`, `job.fail()` and `job.cancel()`. */
-export class HandlerEnded extends Error {}
+export class HandlerEnded extends Error {
+  constructor(message: string) {
+    super(message);
+    // It can be thrown in a branch that the handler awaits only later.
+    takeResponsibilityFor(this);
+  }
+}
 
 export function alreadyCompleted(job: ClaimedJob): string {
   return `${nameOf(job)} is already completed by job.transaction(), so this call wrote nothing. To commit several times in one job, use job.step()`;

@@ -1,6 +1,6 @@
 /**
  * Decides whether a replay may go on without a finished step that its handler has not reached. The handler may be doing slow work before
- * that step, and the step may have won a race. So time alone never suffices within an attempt: something must show that the code has changed.
+ * that step, and the step may have won a race. So time alone never suffices within an attempt if other steps were open next to that step.
  */
 
 import { commit } from "../../key-requests.js";
@@ -12,6 +12,8 @@ import type { GapWatcher } from "./settlement-order.js";
 
 /** How long a replay waits for a step although the code has changed. */
 const PATIENCE_MS = 3000;
+/** How long it waits for steps that had finished before all waiting steps began. Handlers skip such steps, and they have rarely won a race. */
+const EARLIER_STEP_MS = 30_000;
 /** Without any sign of a change, a step counts as removed when two attempts that are this far apart have waited for it in vain. */
 const REMOVED_AFTER_MS = 5 * 60_000;
 
@@ -38,6 +40,8 @@ export class MissedSteps implements GapWatcher {
       return false;
     }
     if (missing.some((row) => this.#mayBeRemoved(row))) for (const { name } of missing) this.#journal.order.skip(name);
+    else if (waitedMs >= Math.min(EARLIER_STEP_MS, host.deadlineMs / 4) && missing.every((row) => this.#ranAlone(row)))
+      for (const row of missing) this.#giveUp(row);
     else if (waitedMs >= host.deadlineMs / 2) for (const row of missing) this.#miss(row);
     return true;
   }
@@ -53,7 +57,23 @@ export class MissedSteps implements GapWatcher {
     const { strict, repair, known } = this.#journal;
     const mayHaveRecovered = !strict || (repair !== undefined && known.some(({ followedBy }) => followedBy));
     const hasOtherCode = row.code !== undefined && row.code !== this.#host.code;
-    return mayHaveRecovered || hasOtherCode || this.reached.some((other) => bypasses(other, row));
+    return (
+      mayHaveRecovered || hasOtherCode || this.reached.some((other) => bypasses(other, row) || mayHoldUp(other, row))
+    );
+  }
+
+  /** Whether the handler has reached no step that was still open when this one finished. */
+  #ranAlone({ position = 0, order, startedAt, finishedAt = 0 }: StepRow): boolean {
+    const endedAt = Math.max(startedAt, finishedAt);
+    return this.reached.every(
+      (other) => (other.position ?? position) < position || (other.order > order && other.startedAt > endedAt),
+    );
+  }
+
+  /** No later replay waits for a step without a position. */
+  #giveUp(row: StepRow): void {
+    this.#store(row, { missedAt: undefined, position: undefined });
+    this.#journal.order.skip(row.name);
   }
 
   #miss(row: StepRow): void {
@@ -61,9 +81,7 @@ export class MissedSteps implements GapWatcher {
     if (this.#missed.has(name)) return;
     this.#missed.add(name);
     if (missedAt !== undefined && host.now() - missedAt >= REMOVED_AFTER_MS) {
-      // No later replay waits for a step without a position.
-      this.#store(row, { missedAt: undefined, position: undefined });
-      this.#journal.order.skip(name);
+      this.#giveUp(row);
       return;
     }
     if (this.#missed.size === 1) host.reports.missedStep(host.job, name);
@@ -94,4 +112,9 @@ function bypasses(step: StepRow, missing: StepRow): boolean {
   // The place of a step from an earlier release is unknown.
   const hasSamePlace = after === (missing.after ?? after) && startedAt > (missing.finishedAt ?? startedAt);
   return after === missing.position || hasSamePlace;
+}
+
+/** A failed step that runs again settles last. In a limiter, it then keeps the slot in which the missing step had begun after its failure. */
+function mayHoldUp({ state, thrown, position, finishedAt = 0 }: StepRow, missing: StepRow): boolean {
+  return state === "failed" && !thrown && position !== undefined && missing.startedAt >= finishedAt;
 }

@@ -169,6 +169,41 @@ for (const [title, shape] of Object.entries(WITHOUT_FALLBACK)) {
   });
 }
 
+scenario("steps that run again do not wait for the steps behind them in a limiter", async (t, s) => {
+  const handler = async (job: Job) => {
+    const [limiter, names] = [new Semaphore(2), ["a", "b", "c", "d"]];
+    const call = () => sleep(20).then(() => job.attempt > 1 || Promise.reject(new Error("status 503")));
+    await throwFirst(names.map((name) => limiter.run(() => job.call(name, call))));
+  };
+  await s.queue.drain(handler, SKIP_DELAYS);
+  t.match(await s.get(), { state: "done" });
+});
+
+scenario("a handler that skips a finished step needs no further attempt", async (t, s) => {
+  const handler = async (job: Job) => {
+    if (job.attempt === 1) await job.call("greet", () => undefined);
+    await sleep(5);
+    await job.call("charge", () => job.attempt > 1 || Promise.reject(new Error("status 503")));
+  };
+  await s.queue.drain(handler, { ...SKIP_DELAYS, deadlineMs: 12_000 });
+  t.match(await s.get(), { state: "done", attempt: 2 });
+});
+
+scenario("a branch that is awaited late can cancel its job", async (t, s) => {
+  await s.queue.drain(async (job) => {
+    const checked = deferred();
+    const check = job
+      .call("fraud", () => undefined)
+      .then(() => {
+        checked.resolve();
+        job.cancel("fraud");
+      });
+    await checked.promise.then(() => sleep(20));
+    await check;
+  });
+  t.match(await s.get(), { state: "cancelled" });
+});
+
 scenario("a fallback that follows another step's success makes the failure final", async (t, s) => {
   const mailer = new Mailer();
   let held = 0;
