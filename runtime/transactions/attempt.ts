@@ -80,6 +80,8 @@ export class Attempt implements Transaction {
   #wishes: Wish[] = [];
   #asking = false;
   #flaw: Why | undefined;
+  /** Resolves when the latest read through the store has left the function's connection. */
+  #lentRead: Promise<void> | undefined;
   #refusal: Why | undefined;
   readonly #afterCommit = new AfterCommit();
   readonly #calls = new PendingCalls((isPending) => this.#enlisted.branches?.refuseRollback(isPending));
@@ -319,8 +321,14 @@ export class Attempt implements Transaction {
   async #readOnConnection(read: (branches?: Branches) => Promise<Snapshot>): Promise<Snapshot> {
     const { branches } = this.#enlisted;
     if (!branches?.canLend) return read();
+    // The driver `pg` warns if a statement is queued behind others, and the application has sent none of these.
+    const reading = this.#lentRead?.then(() => (branches.canLend ? read(branches) : read())) ?? read(branches);
+    const ended = Promise.allSettled([reading]).then(() => {
+      if (this.#lentRead === ended) this.#lentRead = undefined;
+    });
+    this.#lentRead = ended;
     try {
-      return await this.#calls.track(read(branches));
+      return await this.#calls.track(reading);
     } catch (error) {
       const flaw = this.#isOver ? undefined : flawOf(error);
       if (!flaw) return read();

@@ -27,6 +27,7 @@ import { requireOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
 import { type Difference, differences, HiddenFields } from "./hidden-fields.js";
+import { widerScan } from "./scans.js";
 
 /** The key after all that begin with `name/`. */
 const AFTER_SLASH = "0";
@@ -208,7 +209,7 @@ export class Layout<T, Input> {
     return { ...result, value: value === undefined ? undefined : await this.fit(value, result.key) };
   }
 
-  /** The first page of a query that has entries. A page of longer keys, which are of other collections, has none. */
+  /** The first page of a query that has entries. If keys of other collections leave it short, a wider scan from the same start fills it. */
   async page(
     query: CollectionQuery,
     findNested: FindNested,
@@ -220,8 +221,10 @@ export class Layout<T, Input> {
     let range = this.range(query);
     let page = await scan(range);
     let own = await this.own(page.entries, keyIn, findNested);
-    while (page.next && own.length === 0) {
-      range = following(range, page);
+    while (page.next && own.length < limit) {
+      const wider = widerScan(range, page);
+      if (own.length > 0 && wider === page.next) break;
+      range = own.length > 0 ? wider : following(range, page);
       page = await scan(range);
       own = await this.own(page.entries, keyIn, findNested);
     }

@@ -31,6 +31,15 @@ const nestedCollections: Shared = async (t, [app, other]) => {
     own.map((id) => [id]),
   );
   t.strictSame(await idsOf(users.scanAll({ limit: 1 })), own);
+  const page = await users.scan({ limit: 3 });
+  t.strictSame(
+    page.entries.map(({ id }) => id),
+    own.slice(0, 3),
+    "nested entries do not shorten a page",
+  );
+  t.match(await app.transaction(async (tx) => (await tx.collection(users).scan({ limit: 3 })).entries.length), {
+    value: 3,
+  });
   t.strictSame(await idsOf(users.scanAll({ reverse: true })), own.toReversed());
   t.strictSame(await idsOf(app.collection("users/ann/posts").scanAll()), ["first"]);
   const inside = await app.transaction(async (tx) => {

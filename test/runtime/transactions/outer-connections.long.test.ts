@@ -53,6 +53,13 @@ t.test("PostgreSQL: a pool of one connection is enough", { skip: SKIP.PostgreSQL
     ];
   });
   t.strictSame(seen, [true, ["flags/gift/wrap"], 1, 300_000]);
+  const warnings: string[] = [];
+  process.on("warning", ({ message }) => warnings.push(message));
+  const parallel = await app.transaction(async (tx) => {
+    await tx.join("db");
+    return Promise.all([1, 2, 3, 4].map(async () => (await app.get("flags/gift/wrap")).value));
+  });
+  t.strictSame([parallel, warnings], [[true, true, true, true], []], "the driver does not warn of parallel reads");
 
   const roomy = await appOn(t, database);
   const afterFailure = await roomy.transaction(async (tx) => {
