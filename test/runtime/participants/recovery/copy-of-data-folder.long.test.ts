@@ -45,7 +45,7 @@ t.test("a copy refuses the folder of its original, and can attach a copy of that
   t.same([text(site, "page"), text(`${site}-copy`, "page")], ["original", "staging"]);
 });
 
-t.test("a copy stays one when its original moves, and the moved folder keeps everything", async (t) => {
+t.test("a copy stays one when its original moves, and the moved folder keeps its attached folder", async (t) => {
   const { data, other, site, scene, key } = await stopped(t);
   copy(data, other);
   await (await openAt(other)).close();
@@ -60,7 +60,12 @@ t.test("a copy stays one when its original moves, and the moved folder keeps eve
   t.ok(existsSync(join(site, ".ayes", "folder.json")));
   await using moved = await openAt(`${data}-moved`);
   t.match(await publish(moved, "moved"), { outcome: "committed" });
-  t.same(await new Scene(moved, scene).survivors(), []);
+  const movedScene = new Scene(moved, scene);
+  await movedScene.expire();
+  t.same(scene.files(), [key], "a move by copying looks like a staging copy on another machine");
+  await takeWarning(`restored or copied, so the queue ${scene.queue} is paused`);
+  await moved.queue(scene.queue).resume();
+  t.same(await movedScene.survivors(), []);
 });
 
 t.test(
