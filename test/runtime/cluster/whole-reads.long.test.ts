@@ -216,5 +216,5 @@ t.test("a collection's page finds an entry that moves past the keys of a nested 
     pages.push(page.entries.map(({ id }) => id));
     query = page.next;
   }
-  t.same(pages, [[1], [6, 7], [8], [20]], "a wider scan keeps the limit, and goes on after the largest page");
+  t.same(pages, [[1, 6], [7, 8], [20]], "a wider scan fills the page, and goes on after the largest page");
 });
