@@ -98,8 +98,6 @@ async function bundleAll(): Promise<void> {
   writeCommonjsEntry(made);
   // In a checkout, npx makes the command executable only on its first use, and each build replaces the file.
   chmodSync(join(made, bundleName(SHELL)), 0o755);
-  const { openApiModule } = await import("./openapi/generate.js");
-  writeFileSync(join(made, "openapi.cjs"), openApiModule());
   writeFileSync(join(made, "licenses.txt"), includedLicences());
   selectDeclarations(COMPILED, CLIENT);
   writeFileSync(join(made, MADE_OF), digest);

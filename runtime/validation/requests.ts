@@ -74,8 +74,7 @@ export function checkPlan(plan: unknown = {}): CrashPlan {
 
 /** Checks a fault of a link: its two ends, and whether it is cut or slow. */
 export function checkDamage(damage: unknown): { between: [string, string]; cut?: boolean; delayMs?: number } {
-  const record = requireObject(damage, "the body", ["between", "cut", "delayMs"]);
-  const { between, cut, delayMs } = record;
+  const { between, cut, delayMs } = requireObject(damage, "the body");
   if (!Array.isArray(between) || between.length !== 2) throw mustBe("between", "the names of two nodes", between);
   return {
     between: [checkNode(between[0], "between[0]"), checkNode(between[1], "between[1]")],

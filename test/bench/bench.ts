@@ -15,6 +15,7 @@ import { storeRows } from "./databases/stores.js";
 import { etcdRows } from "./etcd.js";
 import { fileRows } from "./files.js";
 import { hostRows } from "./hosts.js";
+import { httpRows } from "./http/rows.js";
 import { clusterJobRows, workerRows } from "./jobs/cluster-jobs.js";
 import { jobRows, stressRows } from "./jobs/jobs.js";
 import { sagaRows, sleepingRows } from "./jobs/sagas.js";
@@ -70,6 +71,7 @@ const NAMED: typeof USUAL = {
   workers: () => workerRows(ROUNDS),
   commits: () => commitRows(ROUNDS, FOR_MS, values.beside),
   servers: () => serverRows(ROUNDS, FOR_MS, values.beside),
+  http: () => httpRows(ROUNDS, FOR_MS, values.beside),
   tracing: () => tracingRows(ROUNDS, FOR_MS),
   machines: () => machineRows(ROUNDS),
   uploads: async () => (await import("./databases/uploads.js")).uploadRows(ROUNDS, FOR_MS),

@@ -43,11 +43,10 @@ const MAX_JOBS = 100;
 export const MAX_WAIT_MS = 60_000;
 /** No queue name and no lease has this character. */
 const SEPARATOR = "~";
-const FIELDS = ["queue", "limit", "deadlineMs", "waitMs", "globalConcurrency", "rateLimit", "onFailure"];
 
 /** Claims jobs that are due, and waits for one if there is none. `gone` is aborted when the caller has left. */
 export async function takeTickets(served: Served, asked: unknown, gone: AbortSignal): Promise<TicketedJob[]> {
-  const record = requireObject(asked, "the body", FIELDS);
+  const record = requireObject(asked, "the body");
   const { globalConcurrency, rateLimit } = checkPolicy({
     globalConcurrency: record.globalConcurrency ?? undefined,
     rateLimit: record.rateLimit ?? undefined,

@@ -22,6 +22,8 @@ export class Tokens {
   #isClosed = false;
   #allowsAnonymous = false;
   #warning: string | undefined;
+  /** Whether the file was checked since the last microtask checkpoint. */
+  #isFresh = false;
 
   /** Throws when the file cannot be used. Without a `path`, there are no tokens. */
   constructor(path: string | undefined, log?: Log) {
@@ -95,7 +97,16 @@ export class Tokens {
     return this.#tokens.includes(token) && (token.expiresAt === undefined || Date.now() < token.expiresAt);
   }
 
+  /**
+   * One request makes several look-ups, which share a check of the file. Node reads no socket before the microtask has run, so every
+   * request is judged by a check that came after its arrival.
+   */
   #refresh(): void {
+    if (this.#isFresh) return;
+    this.#isFresh = true;
+    void Promise.resolve().then(() => {
+      this.#isFresh = false;
+    });
     const stamp = this.#stampNow();
     // A shortage of descriptors passes without a change of the file.
     const isRetry = stamp === this.#stamp;

@@ -7,36 +7,42 @@ import type { Offer } from "../../engines/calls/features.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import type { Authenticator } from "./authenticator.js";
 import { isProbe, mountHealth, type Readiness } from "./health.js";
+import { matcherOf } from "./http-traffic.js";
 import { errorForClient } from "./incidents.js";
 import type { Pages } from "./pages.js";
-import { type Answer, answerToError, errorBody } from "./protocol/answers.js";
-import { ANY_NAME, type Names, refusalOf, refusalOfPage } from "./protocol/guard.js";
+import { type Answer, answerToError, errorBody, refusal } from "./protocol/answers.js";
+import { ANY_NAME, type Names, refusalOf, refusalOfPage, SESSION_PATH } from "./protocol/guard.js";
 import { noteToken } from "./protocol/idempotency-key.js";
 import { pathOf, type Request } from "./protocol/request.js";
-import { type HttpApp, mount, send } from "./route.js";
+import { send } from "./protocol/send.js";
+import { type Access, type HttpApp, mount, type Route } from "./route.js";
 import { sessionRoutes } from "./routes/session.js";
+
+/** What a server needs of an application. */
+export type Application = Pick<HttpApp, "fetch">;
+
+/** Routes, and what they may use for a request with a grant. `servedFor` throws if the grant does not allow the request. */
+export type Api<From> = { routes: readonly Route<From>[]; servedFor(grant: Grant, request: Request): From };
 
 /** Answers mistakes, and nothing else yet. It checks neither origins nor tokens. */
 export function plainApp(): HttpApp {
-  // The path stays as it was sent: each key in it is decoded once, by `subjectOf`.
+  // The path stays as it was sent: each key in it is decoded once, by `subjectReader`.
   const app: HttpApp = new Hono({ getPath: (_, given) => pathOf(given?.env as HttpBindings) });
   app.onError((error, request) => send(request, answerToError(errorForClient(error))));
-  app.notFound((request) => send(request, noSuchPage(request)));
   return app;
 }
 
-/** Refuses requests of other sites' pages. */
-export function guardedApp(names?: Names): HttpApp {
-  const app = plainApp();
-  app.use(async (request, next) => {
-    const { incoming } = request.env;
-    const foreign = refusalOf(incoming, isProbe(request) ? ANY_NAME : names) ?? refusalOfPage(incoming);
-    return foreign ? send(request, foreign) : next();
-  });
-  return app;
+/** Refuses requests of other sites' pages before they are routed. */
+export function guarded(app: HttpApp, names?: Names): Application {
+  const fetch: Application["fetch"] = (raw, bindings) => {
+    const env = bindings as HttpBindings;
+    const foreign = refusalOf(env.incoming, isProbe(env) ? ANY_NAME : names) ?? refusalOfPage(env.incoming);
+    return foreign ? send({ env }, foreign) : app.fetch(raw, env);
+  };
+  return { fetch };
 }
 
-export type PublicOptions = {
+export type PublicOptions<From> = {
   /** The host names of the server; the loopback names by default. */
   names?: Names | undefined;
   authenticator: Authenticator;
@@ -46,35 +52,55 @@ export type PublicOptions = {
   chaos: boolean;
   /** Absent for a cluster, which offers everything. */
   offer?: Offer;
-  /** The application for clients with this grant. */
-  appFor(grant: Grant): HttpApp;
+  api: Api<From>;
   /** Served without a token: the page asks for one itself. */
   pages?: Pages | undefined;
 };
 
-/** Serves health, pages and signing in; then authenticates the client and passes the request on. */
-export function publicApp({ names, authenticator, isReady, chaos, offer, appFor, pages }: PublicOptions): HttpApp {
-  const app = guardedApp(names);
+/** Serves health, pages and signing in to everyone. Any other request is authenticated first, even one without a route. */
+export function publicApp<From extends object>(options: PublicOptions<From>): Application {
+  const { names, authenticator, isReady, chaos, offer, api, pages } = options;
+  const identified = (request: Request, next: () => Promise<Response>): Promise<Response> =>
+    authenticator.identify(request.env.incoming)?.then(next) ?? next();
+  const authenticated: Access<From> = (request, handle) =>
+    identified(request, () => {
+      const { incoming, outgoing } = request.env;
+      const client = authenticator.authenticate(incoming);
+      if (client.token) noteToken(incoming, client.token.name);
+      const forget = authenticator.endWithCredential(client, () => outgoing.destroy());
+      outgoing.on("close", forget);
+      return onBehalfOf(incoming.headers, () => handle(api.servedFor(client.grant, request)));
+    });
+  const app = plainApp();
   mountHealth(app, isReady);
   app.get("/", (request, next) => pages?.index(request) ?? next());
   pages?.mount(app);
-  app.use((request, next) => authenticator.identify(request.env.incoming)?.then(next) ?? next());
-  mount(app, sessionRoutes, { authenticator, chaos, offer });
-  app.all("*", (request) => {
-    const { incoming, outgoing } = request.env;
-    const client = authenticator.authenticate(incoming);
-    if (client.token) noteToken(incoming, client.token.name);
-    const forget = authenticator.endWithCredential(client, () => outgoing.destroy());
-    outgoing.once("close", forget);
-    return onBehalfOf(incoming.headers, () => appFor(client.grant).fetch(request.req.raw, request.env));
-  });
-  return app;
+  mount(app, sessionRoutes, (request, handle) => identified(request, () => handle({ authenticator, chaos, offer })));
+  mount(app, api.routes, authenticated);
+  app.notFound((request) =>
+    pathOf(request.env) === SESSION_PATH
+      ? refuseUnrouted(request, sessionRoutes)
+      : authenticated(request, () => refuseUnrouted(request, api.routes)),
+  );
+  return guarded(app, names);
 }
 
-function noSuchPage(request: Request): Answer {
-  const message = `there is no route ${pathOf(request.env).slice(0, 200)}`;
-  return {
-    status: 404,
-    body: errorBody({ code: "not-found", detail: message }, "see /v1/openapi.json for all routes"),
-  };
+/** Answers a request that none of these routes has taken: with 405 if its path has other methods, and otherwise with 404. */
+export async function refuseUnrouted(
+  request: Request,
+  routes: readonly Pick<Route, "method" | "path">[],
+): Promise<Response> {
+  const path = pathOf(request.env);
+  const allowed = routes
+    .filter((route) => matcherOf(route.path).test(path))
+    .flatMap(({ method }) => (method === "get" ? ["GET", "HEAD"] : [method.toUpperCase()]));
+  if (allowed.length === 0) return send(request, noSuchPage(path));
+  const detail = `the method ${request.req.method} is not allowed on this route`;
+  const headers = { allow: allowed.join(", ") };
+  return send(request, { ...refusal(405, detail, `use ${allowed.join(" or ")}`), headers });
+}
+
+function noSuchPage(path: string): Answer {
+  const detail = `there is no route ${path.slice(0, 200)}`;
+  return { status: 404, body: errorBody({ code: "not-found", detail }, "see /v1/openapi.json for all routes") };
 }

@@ -1,25 +1,25 @@
 /** Answers 503 until there is a cluster, and again when the server stops; in between, requests go to the cluster's application. */
 
-import { guardedApp } from "./app.js";
+import { type Application, guarded, plainApp } from "./app.js";
 import type { Authenticator } from "./authenticator.js";
 import { mountHealth, notYet } from "./health.js";
 import type { Answer } from "./protocol/answers.js";
 import type { Names } from "./protocol/guard.js";
-import { type HttpApp, send } from "./route.js";
+import { send } from "./protocol/send.js";
 import type { Views } from "./views.js";
 
 /** `name` is the cluster's, and `delayMs` how long it waits between the phases of a transaction. */
 export type ServedCluster = {
   name: string;
   delayMs?: number | undefined;
-  app: HttpApp;
+  app: Application;
   authenticator: Authenticator;
   views: Views;
 };
 
 export class Availability {
   readonly names: Names;
-  readonly #unavailable: HttpApp;
+  readonly #unavailable: Application;
   #reason: () => string;
   #cluster: ServedCluster | undefined;
 
@@ -31,7 +31,7 @@ export class Availability {
   }
 
   /** For a server, in place of an application. */
-  readonly fetch: HttpApp["fetch"] = (...asked) => (this.#cluster?.app ?? this.#unavailable).fetch(...asked);
+  readonly fetch: Application["fetch"] = (...asked) => (this.#cluster?.app ?? this.#unavailable).fetch(...asked);
 
   /** The cluster, or the answer while there is none. */
   get cluster(): ServedCluster | Answer {
@@ -49,8 +49,8 @@ export class Availability {
 }
 
 /** Healthy, and not ready. */
-function unavailableApp(names: Names, reason: () => string): HttpApp {
-  const app = guardedApp(names);
+function unavailableApp(names: Names, reason: () => string): Application {
+  const app = plainApp();
   mountHealth(app, async () => reason());
   // A browser ignores `retry-after`, and would show this answer until a person reloads the dashboard.
   app.get("/", (request) => {
@@ -58,5 +58,5 @@ function unavailableApp(names: Names, reason: () => string): HttpApp {
     return send(request, { ...answer, headers: { ...answer.headers, refresh: "1" } });
   });
   app.all("*", (request) => send(request, notYet(reason())));
-  return app;
+  return guarded(app, names);
 }

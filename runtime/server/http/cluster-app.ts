@@ -2,11 +2,11 @@
 
 import { VERSION } from "../../support/version.js";
 import { requireRole } from "../access/rights.js";
-import { plainApp } from "./app.js";
+import type { Api } from "./app.js";
 import { documentRoute, OPENAPI_PATH } from "./openapi.js";
 import { ok } from "./protocol/answers.js";
 import { isWrite } from "./protocol/request.js";
-import { type ClusterServed, type HttpApp, mount, type Route } from "./route.js";
+import type { ClusterServed, Route } from "./route.js";
 import { backupRoutes } from "./routes/backup.js";
 import { ballotRoutes } from "./routes/ballots.js";
 import { constraintRoutes } from "./routes/constraints.js";
@@ -29,6 +29,7 @@ import { traceRoutes } from "./routes/traces.js";
 import { transactionRoutes } from "./routes/transactions.js";
 import { validatorRoutes } from "./routes/validators.js";
 import { watchRoutes } from "./routes/watch.js";
+import type { Views } from "./views.js";
 
 const WELCOME = {
   name: "ayes",
@@ -47,7 +48,8 @@ const WELCOME = {
 const welcomeRoute: Route = {
   method: "get",
   path: "/",
-  answer: async () => ({ ...ok(WELCOME), headers: { vary: "accept" } }),
+  ignoresUnknown: true,
+  answer: () => ({ ...ok(WELCOME), headers: { vary: "accept" } }),
 };
 
 /** In the order of the OpenAPI document. */
@@ -80,15 +82,14 @@ export const PATHS: readonly string[] = [
   ...new Set([...ROUTES, ...sessionRoutes].map(({ path }) => path).concat(OPENAPI_PATH)),
 ];
 
-/** The application that serves a cluster to clients with the same rights. */
-export function clusterApp(served: ClusterServed, extras: readonly Extra[]): HttpApp {
-  const app = plainApp();
-  // Refuses a reader's write before its body is read. The cluster itself compares everything else with the rights.
-  app.use((request, next) => {
-    if (isWrite(request)) requireRole(served.rights.grant, "client");
-    return next();
-  });
+export function clusterApi(views: Views, extras: readonly Extra[]): Api<ClusterServed> {
   const routes = [...ROUTES, ...extras.map(extraRoute)];
-  mount(app, [...routes, documentRoute([...sessionRoutes, ...routes])], served);
-  return app;
+  return {
+    routes: [...routes, documentRoute([...sessionRoutes, ...routes])],
+    servedFor(grant, request) {
+      // Refuses a reader's write before its body is read. The cluster itself compares everything else with the rights.
+      if (isWrite(request)) requireRole(grant, "client");
+      return views.of(grant);
+    },
+  };
 }

@@ -1,12 +1,14 @@
 /** Health checks for supervisors and load balancers: whether the process answers, and whether its cluster serves. They need no token. */
 
+import type { HttpBindings } from "@hono/node-server";
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Status } from "../../api/cluster/status.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import { type Answer, errorBody } from "./protocol/answers.js";
 import { pathOf, type Request } from "./protocol/request.js";
-import { type HttpApp, send } from "./route.js";
+import { send } from "./protocol/send.js";
+import type { HttpApp } from "./route.js";
 
 /** Why it does not serve now; undefined when it does. */
 export type Readiness = () => Promise<string | undefined>;
@@ -31,8 +33,9 @@ export function mountHealth(app: HttpApp, isReady: Readiness): void {
 }
 
 /** By default, HAProxy probes with the method `OPTIONS` and the path `/`. */
-export function isProbe({ req, env }: Request): boolean {
-  return HEALTH_PATHS.includes(pathOf(env)) || (req.method === "OPTIONS" && pathOf(env) === "/");
+export function isProbe(env: HttpBindings): boolean {
+  const path = pathOf(env);
+  return HEALTH_PATHS.includes(path) || (env.incoming.method === "OPTIONS" && path === "/");
 }
 
 /** The answer of a server that does not serve now. */

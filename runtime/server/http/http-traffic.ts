@@ -111,8 +111,8 @@ export class HttpTraffic {
 }
 
 /** A last parameter takes all that follows (`/v1/keys/{key}`), another one a single part (`/v1/nodes/{id}/log`). */
-function matcherOf(pattern: string): RegExp {
-  const text = pattern.replaceAll(".", "\\.").replace(/\{\w+\}$/, ".+");
+export function matcherOf(pattern: string): RegExp {
+  const text = pattern.replaceAll(".", "\\.").replace(/\{\w+\}$/, ".*");
   return new RegExp(`^${text.replaceAll(/\{\w+\}/g, "[^/]+")}$`);
 }
 

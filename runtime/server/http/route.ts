@@ -1,29 +1,32 @@
-/** Serves routes. Their descriptions for `/v1/openapi.json` are in `cli/build/openapi`. */
+/** The declaration of a route, from which a server checks and answers requests, and `openapi.ts` describes them. */
 
 import type { HttpBindings } from "@hono/node-server";
 import type { Hono } from "hono";
-import type { ContentfulStatusCode } from "hono/utils/http-status";
 import type { ReturningCluster } from "../../api/cluster/cluster.js";
+import type { Role } from "../../engines/calls/roles.js";
 import type { Call, Rights } from "../../engines/calls/table.js";
 import { checkNode } from "../../validation/requests.js";
-import { requireCall } from "../access/rights.js";
+import { requireCall, requireRole } from "../access/rights.js";
 import type { Room } from "../room/room.js";
 import { type HttpTraffic, noteRoute } from "./http-traffic.js";
-import { type Answer, ok, refusal } from "./protocol/answers.js";
+import { type Answer, refusal } from "./protocol/answers.js";
 import { countingBody } from "./protocol/body.js";
 import type { Bodies } from "./protocol/body-stream.js";
-import { admitResponse } from "./protocol/memory.js";
 import { requireImplied, type Target } from "./protocol/preconditions.js";
 import {
+  headerOf,
   isWrite,
+  type Query,
   queryOf,
   type Request,
   readObject,
   requireNoFields,
   requireNoQuery,
-  subjectOf,
+  subjectReader,
   typeOf,
 } from "./protocol/request.js";
+import { send } from "./protocol/send.js";
+import { type Fields, fieldsOf, type Responses, type Schema } from "./schema.js";
 
 /** An application that answers requests of Node's HTTP server. */
 export type HttpApp = Hono<{ Bindings: HttpBindings }>;
@@ -41,100 +44,100 @@ export type FilesServed = Served & {
 /** What a route can use in a cluster's own server. */
 export type ClusterServed = FilesServed & { room: Room };
 
+/** A request whose query and body have only declared fields. `subject` is the parameter of its path, decoded once. */
+export type Input = { request: Request; subject: string; query: Query; body: Record<string, unknown> };
+
+/** A request with an undeclared parameter or field is refused. The handler checks the values, usually by passing them to the store. */
 export type Route<From = Served> = {
   /** A route without it is not in the OpenAPI document. */
   operationId?: string;
-  /** The name of its description, if that is not the `operationId`. */
-  describedAs?: string;
-  /** Replaces the summary of a description that several routes share. */
   summary?: string;
+  description?: string;
   method: "get" | "put" | "post" | "delete";
   /** A parameter is written as `{name}`. */
   path: string;
   /** The call whose rights are checked before anything of the request is read. */
   call?: Call;
+  /** The least role, for a route that stands for no call. */
+  role?: Role;
   /** Required in the header `x-ayes`, so that no page of another site sends such a request by accident. */
   word?: string;
-  /**
-   * Where a route that changes something takes its input: by default the query for DELETE, and otherwise the body. `answer` checks that
-   * part. A request with input in the other part is refused, so that nothing in it is ignored.
-   */
-  input?: "query" | "body" | "both";
   /** Decides which preconditions a write accepts. */
   target?: Target;
-  /** `subject`: what the path has in place of its parameter, decoded once. */
-  answer(request: Request, from: From, subject: string): Promise<Answer | Response>;
+  query?: Schema;
+  /** Lets a read ignore undeclared parameters, such as one that defeats a cache. */
+  ignoresUnknown?: true;
+  headers?: Fields;
+  /** A JSON object. */
+  body?: Schema;
+  /** The limit on the length of `body`. Default: `BODY_BYTES.other`. */
+  bodyBytes?: number;
+  /** The handler passes the whole `body` to a check that also refuses unknown fields, and that has the better message. */
+  checksFields?: true;
+  /** The schemas of a body that the handler reads itself, by content type. */
+  rawBody?: Fields;
+  /** The responses besides the errors that every route has. */
+  responses?: Responses;
+  answer(input: Input, from: From): Answer | Response | Promise<Answer | Response>;
 };
 
-/** Computes the body of a response from the fields of a request. */
-type Handler<Field, From> = (fields: Record<string, Field>, from: From, subject: string) => object | Promise<object>;
+/** Calls `handle` with what the client of a request may use, or throws. A handler has no other way to reach a store. */
+export type Access<From> = (request: Request, handle: (from: From) => Promise<Response>) => Promise<Response>;
 
-/** Refuses query parameters other than `known`, and responds with 200 and the result of `handler`. */
-export function fromQuery<From>(known: readonly string[], handler: Handler<string, From>): Route<From>["answer"] {
-  return async (request, from, subject) => ok(await handler(queryOf(request, known), from, subject));
-}
+const NO_FIELDS = Object.freeze({});
 
-/** Like `fromQuery`, for the fields of a JSON body. */
-export function fromBody<From>(known: readonly string[], handler: Handler<unknown, From>): Route<From>["answer"] {
-  return async (request, from, subject) => ok(await handler(await readObject(request, known), from, subject));
-}
-
-const HEADERS = {
-  "content-type": "application/json",
-  "cache-control": "no-store",
-  "x-content-type-options": "nosniff",
-  "content-security-policy": "default-src 'none'; frame-ancestors 'none'",
-};
-
-/** Serves all routes of an application, and refuses other methods at their paths. */
-export function mount<From>(app: HttpApp, routes: readonly Route<From>[], from: From & { rights?: Rights }): void {
-  const methods = new Map<string, string[]>();
+/** Each route gets a single handler and no middleware, because Hono calls a single handler directly. */
+export function mount<From extends object>(app: HttpApp, routes: readonly Route<From>[], access: Access<From>): void {
   for (const route of routes) {
-    const pattern = patternOf(route.path);
-    const method = route.method.toUpperCase();
-    app.on(method, pattern, (request) => answerTo(request, route, from));
-    methods.set(pattern, [...(methods.get(pattern) ?? []), ...(method === "GET" ? ["GET", "HEAD"] : [method])]);
-  }
-  for (const [pattern, served] of methods) {
-    app.all(pattern, (request) => {
-      request.header("allow", served.join(", "));
-      return send(
-        request,
-        refusal(405, `the method ${request.req.method} is not allowed on this route`, `use ${served.join(" or ")}`),
-      );
-    });
+    const answer = answererOf(route);
+    app.on(route.method, patternOf(route.path), (request) => access(request, (from) => answer(request, from)));
   }
 }
 
-async function answerTo<From>(
-  request: Request,
-  route: Route<From>,
-  from: From & { rights?: Rights },
-): Promise<Response> {
-  const { path, call, word } = route;
-  noteRoute(request.env.incoming, path);
-  if (call !== undefined) requireCall(from.rights as Rights, call);
-  const unmeant = word === undefined ? undefined : refusalOfUnmeant(request, word);
-  if (!unmeant && isWrite(request)) {
-    requireImplied(request.env.incoming.headers, route.target);
-    await requireNoOtherInput(request, route);
-  }
-  const handle = () => route.answer(request, from, checkedSubjectOf(request, path));
-  const answer = unmeant ?? (await countingBody(request.env, handle));
-  if (answer instanceof Response) return request.req.method === "HEAD" ? withoutBody(answer) : answer;
-  return send(request, answer);
+function answererOf<From extends object>(route: Route<From>): (request: Request, from: From) => Promise<Response> {
+  const { path, word } = route;
+  const handle = handlerOf(route);
+  const hasBody = takesBody(route);
+  return async (request, from) => {
+    noteRoute(request.env.incoming, path);
+    requireRights(route, from);
+    const unmeant = word === undefined ? undefined : refusalOfUnmeant(request, word);
+    if (unmeant) return send(request, unmeant);
+    if (isWrite(request)) {
+      requireImplied(request.env.incoming.headers, route.target);
+      if (!hasBody) await requireNoFields(request);
+    }
+    const answer = await (hasBody ? countingBody(request.env, () => handle(request, from)) : handle(request, from));
+    return answer instanceof Response ? answer : send(request, answer);
+  };
 }
 
-async function requireNoOtherInput(request: Request, route: Pick<Route, "method" | "input">): Promise<void> {
-  const { input = route.method === "delete" ? "query" : "body" } = route;
-  if (input === "body") requireNoQuery(request);
-  if (input === "query") await requireNoFields(request);
+/** Reads the declared input of a request, and calls the route's handler with it. */
+function handlerOf<From>(route: Route<From>): (request: Request, from: From) => ReturnType<Route["answer"]> {
+  const subjectOf = subjectReader(route.path);
+  const isOfNode = route.path.startsWith("/v1/nodes/{");
+  const parameters = route.ignoresUnknown ? undefined : fieldsOf(route.query);
+  const takesOnlyBody = takesBody(route) && !route.query && !route.ignoresUnknown;
+  const fields = route.checksFields ? undefined : fieldsOf(route.body);
+  return (request, from) => {
+    if (takesOnlyBody) requireNoQuery(request);
+    const subject = isOfNode ? checkNode(subjectOf(request)) : subjectOf(request);
+    const query = queryOf(request, parameters);
+    if (!route.body) return route.answer({ request, subject, query, body: NO_FIELDS }, from);
+    // An `await` would keep the parsed body in memory until the response, next to its encoded values.
+    const reading = readObject(request, fields, route.bodyBytes);
+    return reading.then((body) => route.answer({ request, subject, query, body }, from));
+  };
 }
 
-/** What the path is about; if that is a node, it could be the name of one. */
-function checkedSubjectOf(request: Request, path: string): string {
-  const subject = subjectOf(request, path);
-  return path.startsWith("/v1/nodes/{") ? checkNode(subject) : subject;
+function takesBody({ body, rawBody }: Pick<Route, "body" | "rawBody">): boolean {
+  return body !== undefined || rawBody !== undefined;
+}
+
+/** A route with a `call` or a `role` throws for every client if it is served without rights. */
+function requireRights({ call, role }: Pick<Route, "call" | "role">, from: object): void {
+  if (call !== undefined) requireCall((from as Served).rights, call);
+  if (role !== undefined) requireRole((from as Served).rights.grant, role);
 }
 
 /** No browser sends this type or this header for a page of another site without asking first. */
@@ -142,23 +145,11 @@ function refusalOfUnmeant(request: Request, word: string): Answer | undefined {
   if (typeOf(request) !== "application/json") {
     return refusal(415, "this route requires a JSON body", "send content-type: application/json");
   }
-  if (request.req.header("x-ayes") === word) return undefined;
+  if (headerOf(request, "x-ayes") === word) return undefined;
   return refusal(403, "this route requires the header x-ayes as a confirmation", `send the header x-ayes: ${word}`);
-}
-
-/** Ends the body's stream, which would otherwise go on for ever without a reader. */
-async function withoutBody(answer: Response): Promise<Response> {
-  await answer.body?.cancel();
-  return new Response(null, answer);
 }
 
 /** Keys, files and ids may contain slashes; the name of a node may not. */
 function patternOf(path: string): string {
   return path.replace("/nodes/{id}/", "/nodes/:id/").replace(/\{(\w+)\}$/, ":$1{.*}");
-}
-
-export function send(request: Request, { status, body, headers }: Answer): Response {
-  const text = JSON.stringify(body);
-  admitResponse(text.length);
-  return request.body(text, status as ContentfulStatusCode, { ...HEADERS, ...headers });
 }

@@ -1,36 +1,34 @@
-/** Makes one restricted cluster with its application for each grant, when it is first needed. */
+/** Makes one restricted cluster for each grant, when it is first needed. */
 
 import type { ReturningCluster } from "../../api/cluster/cluster.js";
 import type { Grant } from "../../engines/calls/roles.js";
-import type { Rights } from "../../engines/calls/table.js";
 import { restricted } from "../access/restricted.js";
-import { clusterApp } from "./cluster-app.js";
 import { Bodies } from "./protocol/body-stream.js";
-import type { ClusterServed, HttpApp } from "./route.js";
-import type { Extra } from "./routes/extra.js";
+import type { ClusterServed } from "./route.js";
 
-export type View = { cluster: ReturningCluster; http: HttpApp };
+type Shared = Omit<ClusterServed, "cluster" | "rights">;
 
-type Shared = Pick<ClusterServed, "patienceMs" | "traffic" | "room"> & { extras: readonly Extra[] };
-
-/** Each takes some hundred kilobytes of memory. */
 const VIEWS_MOST = 64;
 
 export class Views {
   readonly #cluster: ReturningCluster;
-  readonly #allowed: Omit<Rights, "grant">;
-  readonly #options: Shared;
-  readonly #bodies: Bodies;
-  readonly #views = new Map<string, View>();
+  readonly #chaos: boolean;
+  readonly #shared: Shared;
+  readonly #views = new Map<string, ClusterServed>();
+  #latest: { grant: Grant; view: ClusterServed } | undefined;
 
-  constructor(cluster: ReturningCluster, { chaos, ...options }: Shared & Omit<Rights, "grant">) {
+  constructor(cluster: ReturningCluster, { chaos, ...shared }: Omit<Shared, "bodies"> & { chaos: boolean }) {
     this.#cluster = cluster;
-    this.#allowed = { chaos };
-    this.#options = options;
-    this.#bodies = new Bodies(options.patienceMs);
+    this.#chaos = chaos;
+    this.#shared = { ...shared, bodies: new Bodies(shared.patienceMs) };
   }
 
-  of({ role, prefixes }: Grant): View {
+  of(grant: Grant): ClusterServed {
+    if (this.#latest?.grant !== grant) this.#latest = { grant, view: this.#find(grant) };
+    return this.#latest.view;
+  }
+
+  #find({ role, prefixes }: Grant): ClusterServed {
     const grant = { role, ...(prefixes && { prefixes }) };
     const name = JSON.stringify(grant);
     const view = this.#views.get(name) ?? this.#make(grant);
@@ -42,10 +40,8 @@ export class Views {
     return view;
   }
 
-  #make(grant: Grant): View {
-    const rights = { grant, ...this.#allowed };
-    const cluster = restricted(this.#cluster, rights);
-    const { extras, ...shared } = this.#options;
-    return { cluster, http: clusterApp({ cluster, rights, bodies: this.#bodies, ...shared }, extras) };
+  #make(grant: Grant): ClusterServed {
+    const rights = { grant, chaos: this.#chaos };
+    return { cluster: restricted(this.#cluster, rights), rights, ...this.#shared };
   }
 }

@@ -7,12 +7,13 @@ import type { HttpBindings } from "@hono/node-server";
 import { FILES } from "#dashboard-page";
 import type { DashboardHandler } from "../../../api/store.js";
 import { EVERYTHING } from "../../../engines/calls/roles.js";
-import { plainApp } from "../app.js";
+import { plainApp, refuseUnrouted } from "../app.js";
 import { Pages } from "../pages.js";
 import { type Answer, errorBody, HttpError, ok, refusal } from "../protocol/answers.js";
 import { refusalOfOtherSite, refusalOfPage } from "../protocol/guard.js";
-import { send } from "../route.js";
-import { offerOf, type Shown, storeApp } from "./store-app.js";
+import { send } from "../protocol/send.js";
+import { type Access, type FilesServed, mount } from "../route.js";
+import { offerOf, type Shown, storeApi } from "./store-app.js";
 
 /**
  * The page uses relative URLs, so its address must end in a slash before it loads anything. A redirect cannot do that: Next.js
@@ -40,7 +41,8 @@ const BODY_USED = {
 /** `base` is percent-encoded, and has no slash at its end. */
 export function mountedDashboard(shown: Shown, base: string): DashboardHandler {
   const pages = new Pages({ ...FILES, "index.html": withLoader(FILES["index.html"] ?? "") }, LOADER);
-  const api = storeApp(shown, EVERYTHING, NO_TRAFFIC);
+  const api = storeApi(shown, NO_TRAFFIC);
+  const access: Access<FilesServed> = (context, handle) => handle(api.servedFor(EVERYTHING, context));
   const session = { role: shown.readOnly ? "reader" : "admin", chaos: false, ...offerOf(shown) };
   const app = plainApp();
   app.use(async (context, next) => {
@@ -54,7 +56,8 @@ export function mountedDashboard(shown: Shown, base: string): DashboardHandler {
   app.get("/", (context, next) => pages.index(context) ?? next());
   pages.mountAssets(app);
   app.get("/v1/session", (context) => send(context, ok(session)));
-  app.all("*", (context) => api.fetch(context.req.raw, context.env));
+  mount(app, api.routes, access);
+  app.notFound((context) => access(context, () => refuseUnrouted(context, api.routes)));
   return async (request) => {
     const bindings = bindingsOf(request, base);
     const end = (): void => void bindings.outgoing.destroy();

@@ -2,7 +2,6 @@
 
 import { FILES } from "#dashboard-page";
 import type { Log } from "../../../api/log.js";
-import type { Grant } from "../../../engines/calls/roles.js";
 import { LocalUsers } from "../../access/local-users.js";
 import { Tokens } from "../../access/tokens.js";
 import { publicApp } from "../app.js";
@@ -14,10 +13,9 @@ import { logIncidents } from "../incidents.js";
 import { endServer, listen, serverOf } from "../listening.js";
 import { Pages } from "../pages.js";
 import { type CheckedPlace, namesOf } from "../place.js";
-import type { HttpApp } from "../route.js";
 import { sessionRoutes } from "../routes/session.js";
 import type { Serving } from "../server.js";
-import { offerOf, routesOf, type Shown, storeApp } from "./store-app.js";
+import { offerOf, type Shown, storeApi } from "./store-app.js";
 
 /** With a `tokenFile`, every client needs a token, even after the last token was removed. */
 export type DashboardServerOptions = {
@@ -46,21 +44,16 @@ export async function serveDashboard(shown: Shown, options: DashboardServerOptio
     log,
   });
   const traffic = new HttpTraffic(() => 0, log);
-  const apps = new WeakMap<Grant, HttpApp>();
-  const appFor = (grant: Grant): HttpApp => {
-    const app = apps.get(grant) ?? storeApp(shown, grant, traffic);
-    apps.set(grant, app);
-    return app;
-  };
+  const api = storeApi(shown, traffic);
   const app = publicApp({
-    ...{ names: namesOf(place), authenticator, appFor, chaos: false, offer: offerOf(shown), pages: new Pages(FILES) },
+    ...{ names: namesOf(place), authenticator, api, chaos: false, offer: offerOf(shown), pages: new Pages(FILES) },
     isReady: cached(() => obstacleOf(shown)),
   });
   const server = serverOf(app, place, { log });
   const listening = await listen(server, place);
   authenticator.follow(server);
   traffic.attend(server);
-  traffic.serves([...[...routesOf(shown), ...sessionRoutes].map(({ path }) => path), ...HEALTH_PATHS]);
+  traffic.serves([...[...api.routes, ...sessionRoutes].map(({ path }) => path), ...HEALTH_PATHS]);
   traffic.show(followEndings(server, place.certificate, tokens, log));
   server.once("close", logIncidents(log));
   return { ...listening, close: () => endServer(server, new Set(), traffic) };

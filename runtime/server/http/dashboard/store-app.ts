@@ -9,13 +9,13 @@ import { ClusterStore } from "../../../transactions/cluster-store.js";
 import type { EngineStore } from "../../../transactions/store.js";
 import { restricted } from "../../access/restricted.js";
 import { requireRole } from "../../access/rights.js";
-import { plainApp } from "../app.js";
+import type { Api } from "../app.js";
 import { documentRoute, OPENAPI_PATH } from "../openapi.js";
 import { ok } from "../protocol/answers.js";
 import { Bodies } from "../protocol/body-stream.js";
 import { PATIENCE_MS } from "../protocol/connection-limits.js";
 import { isWrite } from "../protocol/request.js";
-import { type FilesServed, type HttpApp, mount, type Route, type Served } from "../route.js";
+import type { FilesServed, Route, Served } from "../route.js";
 import { doubtRoutes } from "../routes/doubt.js";
 import { fileRoutes } from "../routes/files.js";
 import { allJobRoutes } from "../routes/jobs/all.js";
@@ -26,6 +26,7 @@ import { statusRoutes } from "../routes/status.js";
 import { traceRoutes } from "../routes/traces.js";
 import { transactionRoutes } from "../routes/transactions.js";
 import { watchRoutes } from "../routes/watch.js";
+import { choice, json, named, object, text } from "../schema.js";
 
 /** `name` says for people where the data is. */
 export type Shown = { store: EngineStore; engine: Engine; readOnly: boolean; name?: string };
@@ -49,15 +50,15 @@ export function offerOf({ store, readOnly }: Shown): Offer {
   return { features: store instanceof ClusterStore ? ["nodes", "traces"] : [], readOnly };
 }
 
-export function routesOf(shown: Shown): Route<FilesServed>[] {
-  const welcome = async () => ({ ...ok(WELCOME), headers: { vary: "accept" } });
+function routesOf(shown: Shown): Route<FilesServed>[] {
+  const welcome = () => ({ ...ok(WELCOME), headers: { vary: "accept" } });
   // Like restarts and repairs, heuristic decisions in a cluster need an admin of the cluster's own server.
   const own =
     shown.store instanceof ClusterStore
       ? [...statusRoutes, ...traceRoutes, ...doubtRoutes.filter(({ method }) => method === "get")]
       : [statusRoute(shown), ...doubtRoutes];
   const routes: Route<FilesServed>[] = [
-    { method: "get", path: "/", answer: welcome },
+    { method: "get", path: "/", ignoresUnknown: true, answer: welcome },
     ...DATA_ROUTES.map((route) => withoutCreation(route, shown.engine)),
     ...own,
     ...metricRoutes,
@@ -65,22 +66,24 @@ export function routesOf(shown: Shown): Route<FilesServed>[] {
   return [...routes, documentRoute(routes)];
 }
 
-/** The application for clients with the same grant. */
-export function storeApp(shown: Shown, grant: Grant, traffic: Served["traffic"]): HttpApp {
-  const { store, readOnly } = shown;
-  const rights = { grant, chaos: true };
+export function storeApi(shown: Shown, traffic: Served["traffic"]): Api<FilesServed> {
   // Without a cluster, `routesOf` has chosen routes that use only the calls of a store.
-  const whole = store as ClusterStore;
-  // A restricted cluster keeps jobs as hidden keys, and would not find the job table. A token with prefixes has no jobs anyway.
-  const cluster = grant.prefixes ? restricted(whole, rights) : whole;
-  const app = plainApp();
-  app.use((request, next) => {
-    if (isWrite(request) && readOnly) throw refusedAsReadOnly();
-    if (isWrite(request)) requireRole(grant, "client");
-    return next();
-  });
-  mount(app, routesOf(shown), { cluster, rights, traffic, bodies: BODIES, patienceMs: PATIENCE_MS });
-  return app;
+  const whole = shown.store as ClusterStore;
+  const views = new WeakMap<Grant, FilesServed>();
+  const viewOf = (grant: Grant): FilesServed => {
+    const rights = { grant, chaos: true };
+    // A restricted cluster keeps jobs as hidden keys, and would not find the job table. A token with prefixes has no jobs anyway.
+    const cluster = grant.prefixes ? restricted(whole, rights) : whole;
+    return { cluster, rights, traffic, bodies: BODIES, patienceMs: PATIENCE_MS };
+  };
+  return {
+    routes: routesOf(shown),
+    servedFor(grant, request) {
+      if (isWrite(request) && shown.readOnly) throw refusedAsReadOnly();
+      if (isWrite(request)) requireRole(grant, "client");
+      return views.getOrInsertComputed(grant, viewOf);
+    },
+  };
 }
 
 function refusedAsReadOnly(): AyesError {
@@ -93,12 +96,15 @@ function statusRoute({ engine, name }: Shown): Route {
   const isSql = engine.capabilities.hasTables !== undefined;
   const labels = isSql ? engine.capabilities.participants?.members.map(({ label }) => label) : undefined;
   const status: EngineStatus = { engine: isSql ? "sql" : "etcd", name: name ?? labels?.join(", ") ?? engine.name };
+  const schema = named("EngineStatus", object({ engine: choice(["sql", "etcd"]), name: text() }));
   return {
     operationId: "readStatus",
-    describedAs: "readEngineStatus",
+    summary: "Get the kind and the name of the engine",
     method: "get",
     path: "/v1/status",
-    answer: async () => ok(status),
+    ignoresUnknown: true,
+    responses: { 200: json(schema, "The engine, which is not contacted for this.") },
+    answer: () => ok(status),
   };
 }
 
@@ -106,8 +112,8 @@ function statusRoute({ engine, name }: Shown): Route {
 function withoutCreation(route: Route<FilesServed>, { capabilities }: Engine): Route<FilesServed> {
   return {
     ...route,
-    async answer(request, ...rest) {
-      if (isWrite(request) || (await capabilities.hasTables?.()) !== false) return route.answer(request, ...rest);
+    async answer(input, from) {
+      if (isWrite(input.request) || (await capabilities.hasTables?.()) !== false) return route.answer(input, from);
       throw new AyesError("not-found", "this database holds no keys or jobs yet", {
         next: "they appear when the application writes its first key or sends its first job",
       });

@@ -130,7 +130,8 @@ function gather(bindings: HttpBindings, most: number): Promise<Buffer> {
     });
     incoming.once("end", () => resolve(gathered.take()));
     incoming.once("error", (error) => reject(error instanceof HttpError ? error : cutOff()));
-    incoming.once("close", () => reject(cutOff()));
+    // An error costs a stack trace, and every request closes.
+    incoming.on("close", () => incoming.readableEnded || reject(cutOff()));
   });
 }
 

@@ -10,7 +10,7 @@ import { sha256 } from "../../../encoding/file-contents.js";
 import { lacksOnlyCoordinator } from "../../../encoding/results.js";
 import type { HeaderKey } from "../../../engines/idempotency.js";
 import { type OriginWrites, writesFrom } from "../../../transactions/store.js";
-import type { Request } from "./request.js";
+import { headerOf, type Request } from "./request.js";
 
 /** The name of the token that a request was sent with. A token that replaces another one under its name keeps its keys. */
 const tokens = new WeakMap<IncomingMessage, string>();
@@ -28,7 +28,8 @@ export function keyOfClient({ env }: Request, key: string): HeaderKey {
 
 /** The IETF's draft puts the key in quotes, and most clients do not. A key that cannot be an id is replaced by its SHA-256 digest. */
 export function idempotencyKeyOf(request: Request): HeaderKey | undefined {
-  const header = request.req.header("idempotency-key") ?? "";
+  const header = headerOf(request, "idempotency-key");
+  if (header === undefined) return undefined;
   const key = /^"((?:[^"\\]|\\["\\])*)"(?:;.*)?$/.exec(header)?.[1]?.replace(/\\(.)/g, "$1") ?? header;
   if (key === "") return undefined;
   const isId = /^[ -~]+$/.test(key) && key.length <= LIMITS.idCharacters;

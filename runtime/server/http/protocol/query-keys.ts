@@ -10,20 +10,19 @@ import type { Key } from "../../../api/operations.js";
 import type { ReadOptions } from "../../../api/reads.js";
 import { compact } from "../../../support/defined-properties.js";
 import { parseText } from "./body.js";
+import type { Query } from "./request.js";
 
-type Query = Readonly<Record<string, string>>;
 export type Bounds = { prefix?: Key; start?: Key; end?: Key };
 /** Resolves with whether a key exists within the bounds. */
 export type Probe = (bounds: Bounds) => Promise<boolean>;
 
 const BOUNDS = ["prefix", "start", "end"] as const;
-export const BOUND_FIELDS: readonly string[] = BOUNDS.flatMap(namesOf);
 const AFTER_ARRAYS = "\u0002";
 /** Covers the strings that begin like the JSON of an array with a string or a number as its first part. */
 const LIKE_ARRAYS = { start: "[", end: "[:" };
 
 /** Returns both parameters that can hold the key with this name. */
-export function namesOf(name: string): [plain: string, json: string] {
+function namesOf(name: string): [plain: string, json: string] {
   return [name, `${name}Json`];
 }
 

@@ -12,8 +12,7 @@ import { BODY_BYTES, readBody, readJsonBody } from "./body.js";
 /** A request as Node's HTTP server sees it, within the framework. */
 export type Request = Context<{ Bindings: HttpBindings }>;
 
-export const READ_FIELDS = ["read", "replica", "deadlineMs"];
-export const WRITE_FIELDS = ["id", "protocol", "deadlineMs"];
+export type Query = Readonly<Record<string, string>>;
 
 /** The path as it was sent, neither decoded nor tidied: `..` and `%2F` may be parts of a key. */
 export function pathOf({ incoming }: HttpBindings): string {
@@ -22,33 +21,40 @@ export function pathOf({ incoming }: HttpBindings): string {
   return query < 0 ? target : target.slice(0, query);
 }
 
-/** The value of the parameter in a path, decoded exactly once. */
-export function subjectOf(request: Request, pattern: string): string {
-  const [before = "", after] = pattern.split(/\{\w+\}/);
-  if (after === undefined) return "";
-  const path = pathOf(request.env);
-  try {
-    return decodeURIComponent(path.slice(before.length, path.length - after.length));
-  } catch {
-    throw new AyesError("invalid", "the path has malformed percent-encoding", {
-      next: "encode it as UTF-8, and write % as %25",
-    });
-  }
+/** Reads Node's own record of the headers. Hono would first copy all of them into a `Headers` object. */
+export function headerOf({ env }: Request, name: string): string | undefined {
+  return env.incoming.headers[name]?.toString();
 }
 
-/** The query, each name of which must be known and occur once. */
-export function queryOf(request: Request, known: readonly string[]): Record<string, string> {
+/** Returns a function that reads the parameter of such a path from a request, and decodes it exactly once. */
+export function subjectReader(pattern: string): (request: Request) => string {
+  const [before = "", after] = pattern.split(/\{\w+\}/);
+  if (after === undefined) return () => "";
+  return ({ env }) => {
+    const path = pathOf(env);
+    try {
+      return decodeURIComponent(path.slice(before.length, path.length - after.length));
+    } catch {
+      throw new AyesError("invalid", "the path has malformed percent-encoding", {
+        next: "encode it as UTF-8, and write % as %25",
+      });
+    }
+  };
+}
+
+/** The query. With `known`, each of its names must be among those, and occur once. */
+export function queryOf(request: Request, known?: readonly string[]): Query {
   const target = request.env.incoming.url ?? "";
   const start = target.indexOf("?");
   const query: Record<string, string> = {};
   if (start < 0) return query;
   for (const [name, value] of new URLSearchParams(target.slice(start))) {
-    if (!known.includes(name)) {
+    if (known && !known.includes(name)) {
       const hint = known.length > 0 ? `. This route accepts ${known.join(", ")}` : "";
       throw new AyesError("invalid", `unknown parameter ${JSON.stringify(name.slice(0, 40))}${hint}`);
     }
-    if (Object.hasOwn(query, name)) throw new AyesError("invalid", `the parameter ${name} is given more than once`);
-    query[name] = value;
+    if (!Object.hasOwn(query, name)) query[name] = value;
+    else if (known) throw new AyesError("invalid", `the parameter ${name} is given more than once`);
   }
   return query;
 }
@@ -109,6 +115,7 @@ export function typeOf(request: Request): string {
 }
 
 /** Whether a request may change something. A snapshot is posted, but only reads. */
-export function isWrite({ req, env }: Request): boolean {
-  return req.method !== "GET" && req.method !== "HEAD" && pathOf(env) !== "/v1/snapshot";
+export function isWrite({ env }: Request): boolean {
+  const { method } = env.incoming;
+  return method !== "GET" && method !== "HEAD" && pathOf(env) !== "/v1/snapshot";
 }

@@ -1,9 +1,8 @@
 /** Calls that are served beside those of the cluster, such as the dashboard's: JSON in, JSON out, for admins. */
 
-import { requireRole } from "../../access/rights.js";
 import { ok } from "../protocol/answers.js";
-import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import * as s from "../schema.js";
 
 export type Extra = {
   name: string;
@@ -19,19 +18,15 @@ export type Extra = {
 };
 
 export function extraRoute({ name, method = "post", path, summary, word, fields = [], answer }: Extra): Route {
-  const hasId = path.endsWith("{id}");
+  const body = s.partial(Object.fromEntries(fields.map((field) => [field, s.ANY])), "The arguments of the call.");
   return {
     operationId: name,
+    summary,
     method,
     path,
-    summary,
-    ...(method === "post"
-      ? { describedAs: hasId ? "postExtraWithId" : "postExtra", word }
-      : { describedAs: "getExtra" }),
-    async answer(request, { rights }, id) {
-      requireRole(rights.grant, "admin");
-      const body = method === "get" ? {} : await readObject(request, fields);
-      return ok(await answer(body, hasId ? id : undefined));
-    },
+    role: "admin",
+    ...(method === "post" ? { word, body } : { ignoresUnknown: true }),
+    responses: { 200: s.json(s.openObject(), "The result of the call.") },
+    answer: async ({ body, subject }) => ok(await answer(body, path.endsWith("{id}") ? subject : undefined)),
   };
 }

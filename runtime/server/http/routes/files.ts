@@ -21,26 +21,56 @@ import {
   tagOf,
 } from "../protocol/preconditions.js";
 import { digestField, representationFor } from "../protocol/representation.js";
-import {
-  numberOf,
-  queryOf,
-  READ_FIELDS,
-  type Request,
-  readOptionsOf,
-  WRITE_FIELDS,
-  writeOptionsFrom,
-} from "../protocol/request.js";
+import { numberOf, readOptionsOf, writeOptionsFrom } from "../protocol/request.js";
 import { sendFile } from "../protocol/send-file.js";
 import { declaredIn } from "../protocol/upload-headers.js";
-import { type FilesServed, fromQuery, type Route } from "../route.js";
+import type { FilesServed, Input, Route } from "../route.js";
+import * as s from "../schema.js";
+import * as shared from "./schemas.js";
+
+const OCTETS = "application/octet-stream";
+const Stat = s.object(
+  { path: shared.Path, ...shared.CONTENT, version: shared.Id, modifiedAt: shared.Time },
+  { type: s.text("The file's content type."), mode: shared.Mode },
+);
+const LISTING = {
+  prefix: s.text("List only files whose path begins with this prefix."),
+  after: s.text("List only files whose path sorts after this one."),
+  limit: shared.Limit,
+};
+const Page = s.object({ files: s.list(s.named("File", Stat)) }, { next: s.partial(LISTING) });
+const ETag = s.text("The file's ETag: its digest in quotes.");
+const Wrote = s.object({ ...shared.COMMITTED, path: shared.Path, ...shared.CONTENT, etag: ETag });
+
+const CONDITIONS = {
+  "if-match": s.text("The file must have one of these ETags. With *, the file must exist."),
+  "if-none-match": s.text("The file must have none of these ETags. With *, the file must not exist."),
+  "if-unmodified-since": s.text("The file's `last-modified` must equal this date."),
+};
+const DIGEST = {
+  "content-digest": s.text(
+    "`sha-256=:BASE64:`, or the same with `sha-512`. The upload is refused if its digest differs.",
+  ),
+};
+const ABSENT = { 404: "The file does not exist." };
+const UNMET = { 412: "A precondition failed, either before the write or at commit." };
+const BAD_UPLOAD = {
+  408: "The request body arrived too slowly.",
+  415: "The request has a content-encoding, which is not supported.",
+};
 
 export const fileRoutes: readonly Route<FilesServed>[] = [
   {
     operationId: "listFiles",
+    summary: "List files",
     method: "get",
     path: "/v1/files",
-    async answer(request, { cluster }) {
-      const query = queryOf(request, ["prefix", "after", "limit", ...READ_FIELDS]);
+    query: s.partial({ ...LISTING, ...shared.READ_OPTIONS }),
+    responses: {
+      200: s.json(Page, "A page of files, sorted by path. `next` is the query for the next page."),
+      ...shared.LATE,
+    },
+    async answer({ query }, { cluster }) {
       const { prefix, after, limit } = query;
       const asked = { prefix, after, limit: numberOf(limit) } as ListFilesQuery;
       return ok(await cluster.files.list(asked, readOptionsOf(query)));
@@ -48,31 +78,72 @@ export const fileRoutes: readonly Route<FilesServed>[] = [
   },
   {
     operationId: "readFile",
+    summary: "Read a file, or a byte range of it",
     method: "get",
     path: "/v1/files/{path}",
-    answer: (request, served, path) => read(request, served, checkPath(path)),
+    query: s.partial(shared.READ_OPTIONS),
+    headers: {
+      range: s.text("One byte range. A request for several ranges returns the whole file."),
+      "if-range": s.text("The range applies only if the file has this ETag."),
+      "if-modified-since": s.text("The `last-modified` of the client's cached copy."),
+      ...CONDITIONS,
+    },
+    responses: {
+      200: s.media(OCTETS, shared.Octets, "The content of the file, with its stored content type."),
+      206: s.media(OCTETS, shared.Octets, "The requested range."),
+      304: { description: "The client's cached copy is up to date." },
+      412: "A precondition failed.",
+      416: "The range starts beyond the end of the file.",
+      ...ABSENT,
+      ...shared.LATE,
+    },
+    answer: (input, served) => read(input, served, checkPath(input.subject)),
   },
   {
     operationId: "writeFile",
+    summary: "Write a file",
+    description: "The write is a transaction of its own.",
     method: "put",
     path: "/v1/files/{path}",
-    input: "both",
     target: "conditional",
-    answer: (request, served, path) => write(request, served, checkPath(path)),
+    query: s.partial(shared.WRITE_OPTIONS),
+    headers: { ...CONDITIONS, "content-type": s.text("Stored with the file."), ...DIGEST, ...shared.IDEMPOTENCY_KEY },
+    rawBody: { [OCTETS]: shared.Octets },
+    responses: {
+      ...shared.WRITTEN,
+      200: s.json(Wrote, shared.DURABLE),
+      201: s.json(Wrote, "Committed, and the file is new. Returned only with `if-none-match: *`."),
+      ...UNMET,
+      ...BAD_UPLOAD,
+    },
+    answer: (input, served) => write(input, served, checkPath(input.subject)),
   },
   {
     operationId: "deleteFile",
+    summary: "Delete a file",
+    description: "The deletion is a transaction of its own.",
     method: "delete",
     path: "/v1/files/{path}",
     target: "conditional",
-    answer: (request, served, path) => remove(request, served, checkPath(path)),
+    query: s.partial(shared.WRITE_OPTIONS),
+    headers: { ...CONDITIONS, ...shared.IDEMPOTENCY_KEY },
+    responses: { ...shared.WRITTEN, ...ABSENT, ...UNMET },
+    answer: (input, served) => remove(input, served, checkPath(input.subject)),
   },
   {
     operationId: "stageContent",
+    summary: "Stage file content for a later transaction",
+    description: "A `writeFile` operation must use the staged content within ten minutes.",
     method: "post",
     path: "/v1/contents",
     target: "created",
-    async answer(request, { cluster, bodies }) {
+    headers: DIGEST,
+    rawBody: { [OCTETS]: shared.Octets },
+    responses: {
+      201: s.json(shared.Staged, "Pass this object as the `content` of a `writeFile` operation."),
+      ...BAD_UPLOAD,
+    },
+    async answer({ request }, { cluster, bodies }) {
       const { type: _type, ...declared } = declaredIn(request.env.incoming.headers);
       const staged = await bodies.take(request.env, (pieces) => stage(cluster.traffic, pieces, declared));
       return { status: 201, body: staged, headers: { location: `/v1/contents/${staged.staged}` } };
@@ -80,17 +151,19 @@ export const fileRoutes: readonly Route<FilesServed>[] = [
   },
   {
     operationId: "releaseContent",
+    summary: "Discard staged file content",
     method: "delete",
     path: "/v1/contents/{id}",
-    answer: fromQuery([], async (_, { cluster }, id) => {
+    responses: { 200: s.json(s.object({ released: s.text() }), "The content was discarded, or did not exist.") },
+    async answer({ subject: id }, { cluster }) {
       await cluster.traffic.dropUpload(id);
-      return { released: id };
-    }),
+      return ok({ released: id });
+    },
   },
 ];
 
-async function read(request: Request, { cluster, patienceMs }: FilesServed, path: string): Promise<Response> {
-  const options = readOptionsOf(queryOf(request, READ_FIELDS));
+async function read({ request, query }: Input, { cluster, patienceMs }: FilesServed, path: string): Promise<Response> {
+  const options = readOptionsOf(query);
   const { headers } = request.env.incoming;
   if (request.req.method === "HEAD") {
     const { range: _range, ...others } = headers;
@@ -110,16 +183,16 @@ async function read(request: Request, { cluster, patienceMs }: FilesServed, path
   }
 }
 
-async function write(request: Request, { cluster, bodies }: FilesServed, path: string): Promise<Answer> {
-  const { headers } = request.env.incoming;
-  const { type, ...declared } = declaredIn(headers);
-  const change = await changeOf(request, cluster, path);
+async function write(input: Input, { cluster, bodies }: FilesServed, path: string): Promise<Answer> {
+  const { env } = input.request;
+  const { type, ...declared } = declaredIn(env.incoming.headers);
+  const change = await changeOf(input, cluster, path);
   const { conditions, writes, options, found, earlier } = change;
   // A repeated request finds its own write, which has replaced the file that its precondition names.
   const isRepeated = found !== undefined && found.version === (earlier ?? options.id);
   const checks = isRepeated ? [] : checksOf(path, change);
   const { traffic } = cluster;
-  const sent = await bodies.take(request.env, (pieces) => send(traffic, pieces, declared));
+  const sent = await bodies.take(env, (pieces) => send(traffic, pieces, declared));
   try {
     if (isRepeated) return answerToWrite(path, repeatedResult(found, sent, type), { sent, conditions });
     const operation = { op: "writeFile", path, content: sent, ...(type !== undefined && { type }) } as const;
@@ -132,8 +205,8 @@ async function write(request: Request, { cluster, bodies }: FilesServed, path: s
 }
 
 /** The transaction finds out whether the file exists. */
-async function remove(request: Request, { cluster }: FilesServed, path: string): Promise<Answer> {
-  const change = await changeOf(request, cluster, path);
+async function remove(input: Input, { cluster }: FilesServed, path: string): Promise<Answer> {
+  const change = await changeOf(input, cluster, path);
   const result = await change.writes.deleteFile(path, { ...change.options, checks: checksOf(path, change) });
   return answerToChange(path, result, change.conditions);
 }
@@ -145,9 +218,9 @@ type Change = RequestWrites & {
   earlier: string | undefined;
 };
 
-async function changeOf(request: Request, cluster: ReturningCluster, path: string): Promise<Change> {
+async function changeOf({ request, query }: Input, cluster: ReturningCluster, path: string): Promise<Change> {
   const conditions = preconditionsIn(request.env.incoming.headers);
-  const asked = writesOf(request, cluster, writeOptionsFrom(queryOf(request, WRITE_FIELDS)), !isBare(conditions));
+  const asked = writesOf(request, cluster, writeOptionsFrom(query), !isBare(conditions));
   const { options } = asked;
   const found = await statFor(cluster, conditions, path, options);
   const header = needsStat(conditions, options) ? asked.header : undefined;

@@ -2,52 +2,63 @@
 
 import type { Status } from "../../../api/cluster/status.js";
 import type { History, Past, PastValue } from "../../../cluster/history/types.js";
-import { plainApp } from "../app.js";
+import { requireCall } from "../../access/rights.js";
+import type { Api } from "../app.js";
 import { ok, valueBody } from "../protocol/answers.js";
 import { keysIn } from "../protocol/query-keys.js";
-import { numberOf, queryOf, type Request } from "../protocol/request.js";
-import { fromQuery, type HttpApp, mount, type Route } from "../route.js";
+import { numberOf, type Query } from "../protocol/request.js";
+import type { Route } from "../route.js";
+import * as s from "../schema.js";
+import { KeyInQuery, KeyJson, Limit, NodeName } from "./schemas.js";
 import { type Traced, traceRoutes } from "./traces.js";
 
 type PastServed = { history: History; cluster: Traced };
+
+const BOUNDS = { prefix: KeyInQuery, prefixJson: KeyJson, from: KeyInQuery, fromJson: KeyJson };
 
 const pastRoutes: readonly Route<PastServed>[] = [
   {
     method: "get",
     path: "/",
-    answer: async (_, { history }) => ({ ...ok(history.past), headers: { vary: "accept" } }),
+    ignoresUnknown: true,
+    answer: (_, { history }) => ({ ...ok(history.past), headers: { vary: "accept" } }),
   },
   {
     method: "get",
     path: "/v1/status",
-    answer: async (_, { history }) => ok(statusOf(history.past)),
+    ignoresUnknown: true,
+    answer: (_, { history }) => ok(statusOf(history.past)),
   },
   {
     method: "get",
     path: "/v1/past",
-    answer: fromQuery([], (_, { history }) => history.past),
+    answer: (_, { history }) => ok(history.past),
   },
   {
     method: "get",
     path: "/v1/past/step",
-    answer: async (request, { history }) => ok(momentIn(request, history)),
+    query: s.partial({ step: s.integer(), replica: NodeName, limit: Limit, ...BOUNDS }),
+    answer: ({ query }, { history }) => ok(momentIn(query, history)),
   },
 ];
 
-/** Shows all of it: its caller checks the rights for that. */
-export function pastApp(history: History): HttpApp {
-  const app = plainApp();
+/** Shows all of the past, and so only to clients that may read the logs. */
+export function pastApi(history: History): Api<PastServed> {
   const tracing: Traced["tracing"] = {
     traces: async (query) => history.transactions(query),
     trace: async (txn) => history.trace(txn),
     observe: () => () => undefined,
   };
-  mount<PastServed>(app, [...pastRoutes, ...traceRoutes], { history, cluster: { tracing } });
-  return app;
+  return {
+    routes: [...pastRoutes, ...traceRoutes],
+    servedFor(grant) {
+      requireCall({ grant, chaos: false }, "log");
+      return { history, cluster: { tracing } };
+    },
+  };
 }
 
-function momentIn(request: Request, history: History): object {
-  const query = queryOf(request, ["step", "replica", "limit", "prefix", "prefixJson", "from", "fromJson"]);
+function momentIn(query: Query, history: History): object {
   const { step = "", replica, limit } = query;
   const moment = history.at({
     step: numberOf(step) as number,

@@ -23,50 +23,95 @@ import { answerToError, answerToResult, ok, valueBody, withBytes } from "../prot
 import { BODY_BYTES } from "../protocol/body.js";
 import { handOver, pauseAfter, withShare } from "../protocol/counted-stream.js";
 import { requireRoomToAnswer, type Share } from "../protocol/memory.js";
-import { BOUND_FIELDS, type Bounds, boundsIn, probeOf, requireMeantEnd, unambiguous } from "../protocol/query-keys.js";
-import {
-  numberOf,
-  queryOf,
-  READ_FIELDS,
-  type Request,
-  readObject,
-  readOptionsOf,
-  writeOptionsFrom,
-} from "../protocol/request.js";
+import { type Bounds, boundsIn, probeOf, requireMeantEnd, unambiguous } from "../protocol/query-keys.js";
+import { headerOf, numberOf, type Query, type Request, readOptionsOf, writeOptionsFrom } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import * as s from "../schema.js";
+import * as shared from "./schemas.js";
 
-const CLEAR_FIELDS = [...BOUND_FIELDS, "limit", "reverse"];
-const SCAN_FIELDS = [...CLEAR_FIELDS, "values", "expiries"];
 const LINES = "application/x-ndjson";
+
+const { Key, KeyInQuery, KeyJson } = shared;
+const BOUNDS = {
+  prefix: KeyInQuery,
+  prefixJson: KeyJson,
+  start: KeyInQuery,
+  startJson: KeyJson,
+  end: KeyInQuery,
+  endJson: KeyJson,
+};
+const PAGING = {
+  limit: shared.Limit,
+  reverse: s.flag("If true, keys are taken in descending order."),
+  values: s.flag("If false, only keys are returned."),
+};
+const prefix = s.described(Key, "A string, or the first parts of a composite key. An alternative to start and end.");
+const Scan = s.named("Scan", s.partial({ prefix, start: shared.Bound, end: shared.Bound, ...PAGING }));
+const STORED = { value: shared.Json, bytes: shared.Bytes, version: shared.Id, expiresAt: shared.Time };
+const entries = s.list(s.named("Entry", s.object({ key: Key }, STORED)));
+const range = s.described(shared.Range, "The range that this page covers completely.");
+const next = s.partial({ ...BOUNDS, ...PAGING }, "The query for the next page.");
+const PAGE = { entries, range, version: shared.RangeVersion, ...shared.READING };
+const Page = s.named("Page", s.object(PAGE, { next, ...shared.POSITION }));
+const Cleared = s.named("Cleared", s.object({ outcome: shared.COMMITTED.outcome, deleted: s.integer() }));
+const Question = s.partial({
+  keys: s.list(Key, undefined, LIMITS.readKeys),
+  scans: s.list(Scan, undefined, LIMITS.readScans),
+  held: s.list(shared.Check, "Checks on earlier reads, which must still hold in this snapshot.", LIMITS.checks),
+  expiries: s.flag("Whether to report when each of `keys` expires. Default: false."),
+  ...shared.READ_OPTIONS,
+});
+const Expiries = s.list(s.nullable(s.integer()), "Milliseconds since the Unix epoch, or null for no expiry.");
+const Snapshot = s.object(
+  { entries, pages: s.list(Page), ...shared.READING },
+  { expiries: Expiries, ...shared.POSITION },
+);
 
 export const readRoutes: readonly Route[] = [
   {
     operationId: "scan",
+    summary: "Read a range of keys",
+    description: `Returns one page of the keys with \`prefix\`, or from \`start\` to before \`end\`. With \`accept: ${LINES}\`, the response is a stream of JSON lines.`,
     method: "get",
     path: "/v1/scan",
-    async answer(request, { cluster }) {
-      const given = queryOf(request, [...SCAN_FIELDS, ...READ_FIELDS]);
+    query: s.partial({
+      ...BOUNDS,
+      ...PAGING,
+      expiries: s.flag(
+        "If true, the values are read again with their `expiresAt`, so they can be newer than the page.",
+      ),
+      ...shared.READ_OPTIONS,
+    }),
+    responses: { 200: s.json(Page, "One page, read from a consistent snapshot."), ...shared.LATE },
+    async answer({ request, query: given }, { cluster }) {
       const options = readOptionsOf(given);
       const expiries = flagOf(given.expiries) ?? false;
       if (typeof expiries !== "boolean") throw mustBe("expiries", "true or false", expiries);
       const look = lookWith(cluster, options, flagOf(given.values) !== false, expiries);
       const query = scanOf(given, await boundsIn(given, probeOf(cluster, options)));
       const page = await look(query);
-      if (wantsLines(request)) return linesFrom(request, query, page, look);
+      if (headerOf(request, "accept")?.includes(LINES)) return linesFrom(request, query, page, look);
       return ok(page.next ? { ...page, next: unambiguous(page.next) } : page);
     },
   },
   {
     operationId: "clear",
+    summary: "Delete all keys with a prefix or in a range",
     method: "delete",
     path: "/v1/scan",
-    async answer(request, { cluster }) {
-      const { deadlineMs, protocol, all, ...given } = queryOf(request, [
-        ...CLEAR_FIELDS,
-        "all",
-        "deadlineMs",
-        "protocol",
-      ]);
+    query: s.partial({
+      ...BOUNDS,
+      limit: s.integer("The most keys to delete. Default: all.", 1),
+      reverse: PAGING.reverse,
+      all: s.flag("Deletes all keys. An empty prefix is refused."),
+      deadlineMs: shared.COMMIT_OPTIONS.deadlineMs,
+      protocol: shared.COMMIT_OPTIONS.protocol,
+    }),
+    responses: {
+      ...shared.WRITTEN,
+      200: s.json(Cleared, "The number of keys that were deleted, in transactions of up to 1,000 keys each."),
+    },
+    async answer({ query: { deadlineMs, protocol, all, ...given } }, { cluster }) {
       const how = writeOptionsFrom(compact({ deadlineMs, protocol }));
       const hasKey = probeOf(cluster, compact({ deadlineMs: how.deadlineMs }));
       const bounds = await boundsIn(given, hasKey);
@@ -84,18 +129,28 @@ export const readRoutes: readonly Route[] = [
   },
   {
     operationId: "snapshot",
+    summary: "Read keys and ranges from one consistent snapshot",
     method: "post",
     path: "/v1/snapshot",
-    async answer(request, { cluster }) {
-      const { query, options } = await snapshotIn(request);
-      const { entries, pages, ...reading } = await cluster.snapshot(query, options);
+    ignoresUnknown: true,
+    body: s.named("Question", Question),
+    bodyBytes: BODY_BYTES.transaction,
+    responses: {
+      200: s.json(s.named("Snapshot", Snapshot), "The results, in the order of the request."),
+      409: "A check in `held` failed.",
+      ...shared.LATE,
+    },
+    async answer({ body: { keys, scans, held, expiries, ...options } }, { cluster }) {
+      // The cluster checks what is in the lists.
+      const query = compact({ keys, scans, held: withBytes(held, "held"), expiries }) as SnapshotQuery;
+      const { entries, pages, ...reading } = await cluster.snapshot(query, options as ReadOptions);
       return ok({ entries: entries.map(keyBody), pages: pages.map(pageBody), ...reading });
     },
   },
 ];
 
 /** The cluster checks the scan. */
-function scanOf(given: Record<string, string>, bounds: Bounds): ScanQuery {
+function scanOf(given: Query, bounds: Bounds): ScanQuery {
   const limit = given.limit && numberOf(given.limit);
   return compact({ ...bounds, limit, reverse: flagOf(given.reverse) }) as ScanQuery;
 }
@@ -129,21 +184,9 @@ async function withExpiries(cluster: ReturningCluster, page: ScanPage, options: 
   return { ...page, entries };
 }
 
-/** The cluster checks what is in the lists. */
-async function snapshotIn(request: Request): Promise<{ query: SnapshotQuery; options: ReadOptions }> {
-  const body = await readObject(request, ["keys", "scans", "held", "expiries", ...READ_FIELDS], BODY_BYTES.transaction);
-  const { keys, scans, held, expiries, ...options } = body;
-  const query = compact({ keys, scans, held: withBytes(held, "held"), expiries });
-  return { query: query as SnapshotQuery, options: options as ReadOptions };
-}
-
 /** Values look as everywhere over HTTP. */
 function pageBody({ entries, ...page }: ScanPage): PageBody {
   return { entries: entries.map(keyBody), ...page };
-}
-
-function wantsLines(request: Request): boolean {
-  return (request.req.header("accept") ?? "").includes(LINES);
 }
 
 /** All entries from a first page on, one a line. What goes wrong later than with the first page is the last line. */

@@ -6,8 +6,10 @@ import type { RecordingEntry } from "../../../api/cluster/recording.js";
 import { lineOf } from "../../../cluster/tracing/recording-format.js";
 import { noteStream } from "../http-traffic.js";
 import { handOver, shareOf } from "../protocol/counted-stream.js";
-import { type Request, readObject } from "../protocol/request.js";
+import type { Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import * as s from "../schema.js";
+import { EMPTY } from "./schemas.js";
 
 const PAUSE_MS = 20;
 /** After so much silence an empty line shows that the connection is alive. */
@@ -16,14 +18,15 @@ const HEARTBEAT_MS = 15_000;
 export const recordingRoutes: readonly Route[] = [
   {
     operationId: "record",
+    summary: "Stream a recording for `ayes replay`",
+    description: "The recording begins with the current state of each node. Recording slows the cluster down.",
     method: "post",
     path: "/v1/recording",
     call: "record",
     word: "record",
-    async answer(request, { cluster }) {
-      await readObject(request, []);
-      return linesOf(request, cluster);
-    },
+    body: EMPTY,
+    responses: { 200: s.media("application/x-ndjson", s.ANY, "JSON lines, until the client disconnects.") },
+    answer: ({ request }, { cluster }) => linesOf(request, cluster),
   },
 ];
 

@@ -13,8 +13,9 @@ import type { News } from "../../room/scene.js";
 import { noteStream } from "../http-traffic.js";
 import { type Answer, ok } from "../protocol/answers.js";
 import { BODY_BYTES, parseJson, readBody } from "../protocol/body.js";
-import { numberOf, queryOf, type Request } from "../protocol/request.js";
+import { headerOf, numberOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import * as s from "../schema.js";
 
 type Served = { room: Room; rights: Rights };
 type Body = Record<string, unknown>;
@@ -36,7 +37,8 @@ function post(
     path: `/v1/room/${name}`,
     call: "transact",
     word: "room",
-    async answer(request, { room, rights }): Promise<Answer> {
+    rawBody: { "application/json": s.ANY },
+    async answer({ request }, { room, rights }): Promise<Answer> {
       requireOwnFiles(rights);
       const bytes = await readBody(request.env, BODY_BYTES.other);
       const body = requireObject(parseJson(bytes), "the body", fields);
@@ -75,9 +77,9 @@ export const roomRoutes: readonly Route<Served>[] = [
     method: "get",
     path: "/v1/room/events",
     call: "transact",
-    async answer(request, { room, rights }) {
+    query: s.partial({ since: s.integer() }),
+    async answer({ request, query: { since = "0" } }, { room, rights }) {
       requireOwnFiles(rights);
-      const { since = "0" } = queryOf(request, ["since"]);
       const seen = numberOf(since);
       if (typeof seen !== "number" || !Number.isInteger(seen))
         throw new AyesError("invalid", "since must be a line number");
@@ -92,7 +94,7 @@ function requireOwnFiles({ grant: { prefixes } }: Rights): void {
 }
 
 function seatOf(request: Request): string {
-  return request.req.header(SEAT) ?? "";
+  return headerOf(request, SEAT) ?? "";
 }
 
 /** A seat that is not known is an answer of its own, before the stream begins. */

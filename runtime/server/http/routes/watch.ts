@@ -14,9 +14,11 @@ import { errorForClient } from "../incidents.js";
 import { answerToError, eventBody } from "../protocol/answers.js";
 import { handOver, pauseAfter, withShare } from "../protocol/counted-stream.js";
 import { memoryLimit, type Share } from "../protocol/memory.js";
-import { boundsIn, namesOf, probeOf } from "../protocol/query-keys.js";
-import { queryOf, type Request } from "../protocol/request.js";
-import type { Route } from "../route.js";
+import { boundsIn, probeOf } from "../protocol/query-keys.js";
+import { headerOf, type Request } from "../protocol/request.js";
+import type { Input, Route } from "../route.js";
+import * as s from "../schema.js";
+import { EVENTS, KeyInQuery, KeyJson, READ_OPTIONS } from "./schemas.js";
 
 /** After so much silence a comment shows that the connection is alive. */
 const HEARTBEAT_MS = 15_000;
@@ -24,9 +26,21 @@ const HEARTBEAT_MS = 15_000;
 export const watchRoutes: readonly Route[] = [
   {
     operationId: "watch",
+    summary: "Stream the committed changes of keys in order (server-sent events)",
     method: "get",
     path: "/v1/watch",
-    answer: async (request, { cluster }) => eventsFrom(request, cluster, await watchIn(request, cluster)),
+    query: s.partial({
+      prefix: KeyInQuery,
+      prefixJson: KeyJson,
+      since: s.text("Start after this position. `begin` starts at the oldest retained change. Default: now."),
+      replica: READ_OPTIONS.replica,
+    }),
+    headers: { "last-event-id": s.text("An alternative to `since`, which browsers send when they reconnect.") },
+    responses: {
+      200: EVENTS,
+      410: "The changes after this position are no longer retained. Read the data again, then watch from the position of that read.",
+    },
+    answer: async (input, { cluster }) => eventsFrom(input.request, cluster, await watchIn(input, cluster)),
   },
 ];
 
@@ -50,13 +64,12 @@ function pageOf(cluster: ReturningCluster, query: ChangesQuery, isFirst = false)
 }
 
 /** The header of a browser that reconnects says where it was; that is newer than what its address says. */
-async function watchIn(request: Request, cluster: ReturningCluster): Promise<WatchOptions> {
-  const query = queryOf(request, [...namesOf("prefix"), "since", "replica"]);
+async function watchIn({ request, query }: Input, cluster: ReturningCluster): Promise<WatchOptions> {
   const { since, replica } = query;
   const hasKey = probeOf(cluster, compact({ replica }));
   // A watch must open on a busy cluster too, and then follows the rule that an array is an array key.
   const { prefix } = await boundsIn(query, (bounds) => hasKey(bounds).catch(() => false));
-  return compact({ prefix, replica, since: request.req.header("last-event-id") || since });
+  return compact({ prefix, replica, since: headerOf(request, "last-event-id") || since });
 }
 
 /** An `EventSource` gives up after any status but 200, so a stream that resumes waits for a busy cluster after it has opened. */
