@@ -1,6 +1,6 @@
 /** Contents of files as their rows describe them: the bytes themselves, or digests of the chunks that replicas keep. */
 
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { FileRow } from "../../actors/data/file.js";
 import { AyesError } from "../api/errors.js";
 import type { FileDescription, FileStat } from "../api/files.js";
@@ -17,7 +17,7 @@ type GivenDescription = { [Name in keyof FileDescription]: FileDescription[Name]
 export type Content = Pick<FileRow, "size" | "digest" | "inline" | "chunks">;
 
 export function sha256(bytes: Uint8Array): Buffer {
-  return createHash("sha256").update(bytes).digest();
+  return hash("sha256", bytes, "buffer");
 }
 
 /** Describes bytes that stand in the row itself. */

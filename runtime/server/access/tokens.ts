@@ -1,6 +1,6 @@
 /** The valid tokens. Each look-up notices a changed file, so a change needs no restart. */
 
-import { timingSafeEqual } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { asAyesError } from "../../api/errors.js";
@@ -8,12 +8,12 @@ import type { Log } from "../../api/log.js";
 import { SHAPE_FILE } from "../../cluster/data-folder/cluster-file.js";
 import { markRequired, readTokenFile, requiresTokens, type Token } from "../../cluster/data-folder/token-file.js";
 import { LACK } from "../../nodes/supervisor/restart-policy.js";
-import { digestOf } from "./secret.js";
 
 export class Tokens {
   readonly #path: string | undefined;
   readonly #log: Log | undefined;
   #tokens: readonly Token[] = [];
+  #byDigest: ReadonlyMap<string, Token> = new Map();
   /** Size and time of the file when it was read. */
   #stamp: string | undefined;
   /** Why the file cannot be used: then no token is valid. */
@@ -82,19 +82,17 @@ export class Tokens {
     });
   }
 
-  /** The token with this secret. All are compared, each in constant time, so the time reveals nothing. */
+  /** The token with this secret. The look-up goes by the digest, so its time reveals nothing about a secret. */
   find(secret: string): Token | undefined {
     this.#refresh();
-    const digest = digestOf(secret);
-    let found: Token | undefined;
-    for (const token of this.#tokens) if (timingSafeEqual(Buffer.from(token.digest, "hex"), digest)) found = token;
-    return found;
+    return this.#byDigest.get(hash("sha256", secret));
   }
 
   /** Whether a token is still there, unchanged, and has not expired. */
   holds(token: Token): boolean {
     this.#refresh();
-    return this.#tokens.includes(token) && (token.expiresAt === undefined || Date.now() < token.expiresAt);
+    const { digest, expiresAt } = token;
+    return this.#byDigest.get(digest) === token && (expiresAt === undefined || Date.now() < expiresAt);
   }
 
   /**
@@ -118,7 +116,7 @@ export class Tokens {
       const says = `the token file has changed and now has ${this.#tokens.length} ${this.#tokens.length === 1 ? "token" : "tokens"}`;
       this.#log?.({ level: "info", event: "tokens-changed", says, tokens: this.#tokens.length });
     } catch (error) {
-      this.#tokens = [];
+      this.#keep([]);
       const known = this.#failure;
       this.#failure = asAyesError(error).message;
       if (isRetry && this.#failure === known) return;
@@ -129,9 +127,16 @@ export class Tokens {
   #load(): void {
     if (this.#path === undefined) return;
     const { tokens, anonymous } = readTokenFile(this.#path);
-    this.#tokens = kept(this.#tokens, tokens);
+    this.#keep(tokens);
     this.#allowsAnonymous = anonymous === "allowed";
     if (anonymous !== undefined) this.#isClosed = anonymous === "refused";
+  }
+
+  /** Keeps the objects of unchanged tokens, which open connections refer to. */
+  #keep(tokens: readonly Token[]): void {
+    const known = new Map(this.#tokens.map((token) => [JSON.stringify(token), token]));
+    this.#tokens = tokens.map((token) => known.get(JSON.stringify(token)) ?? token);
+    this.#byDigest = new Map(this.#tokens.map((token) => [token.digest, token]));
   }
 
   #stampNow(): string | undefined {
@@ -144,10 +149,4 @@ export class Tokens {
       return undefined; // What is no folder has none.
     }
   }
-}
-
-/** Keeps the objects of unchanged tokens, which open connections refer to. */
-function kept(before: readonly Token[], now: readonly Token[]): Token[] {
-  const known = new Map(before.map((token) => [JSON.stringify(token), token]));
-  return now.map((token) => known.get(JSON.stringify(token)) ?? token);
 }

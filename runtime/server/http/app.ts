@@ -61,7 +61,7 @@ export type PublicOptions<From> = {
 export function publicApp<From extends object>(options: PublicOptions<From>): Application {
   const { names, authenticator, isReady, chaos, offer, api, pages } = options;
   const identified = (request: Request, next: () => Promise<Response>): Promise<Response> =>
-    authenticator.identify(request.env.incoming)?.then(next) ?? next();
+    afterArrivals().then(() => authenticator.identify(request.env.incoming)?.then(next) ?? next());
   const authenticated: Access<From> = (request, handle) =>
     identified(request, () => {
       const { incoming, outgoing } = request.env;
@@ -83,6 +83,22 @@ export function publicApp<From extends object>(options: PublicOptions<From>): Ap
       : authenticated(request, () => refuseUnrouted(request, api.routes)),
   );
   return guarded(app, names);
+}
+
+let arrivals: Promise<void> | undefined;
+
+/**
+ * Resolves when the event loop has read all requests of this turn. They then share one check of the token file, their small bodies
+ * are complete, and their writes meet in one batch.
+ */
+function afterArrivals(): Promise<void> {
+  arrivals ??= new Promise((resolve) =>
+    setImmediate(() => {
+      arrivals = undefined;
+      resolve();
+    }),
+  );
+  return arrivals;
 }
 
 /** Answers a request that none of these routes has taken: with 405 if its path has other methods, and otherwise with 404. */

@@ -35,7 +35,7 @@ const ending = new WeakSet<Socket>();
 
 /** Refuses a request by its connection, its headers or the length of its address. */
 export function refusalOfHead({ socket, rawHeaders, headers, url = "" }: IncomingMessage): Answer | undefined {
-  const full = beyond.get(endsOf(socket));
+  const full = beyond.size > 0 ? beyond.get(endsOf(socket)) : undefined;
   // Kubernetes restarts a server that fails this probe, and one with many clients is not dead.
   if (full !== undefined && url !== HEALTHY) return answerToError(new AyesError("overloaded", full));
   if (rawHeaders.length > 2 * HEADERS_MOST) {
@@ -61,8 +61,8 @@ export class Capacity {
   readonly #log: Log | undefined;
   readonly #toldMost = toldMost();
   readonly #sources = new Sources();
-  /** Requests whose body is still coming. */
-  readonly #unfinished = new Sources();
+  /** The requests of each source whose body has not been read to its end. */
+  readonly #unread = new Map<string, Set<IncomingMessage>>();
   /** The answers under way on each connection, in their order. */
   readonly #answers = new WeakMap<Socket, Set<ServerResponse>>();
   readonly #pipelining = new Pipelining();
@@ -150,7 +150,7 @@ export class Capacity {
   #attend(socket: Socket, outgoing: ServerResponse): void {
     const answers = this.#answers.get(socket) ?? this.#expectAnswers(socket);
     answers.add(outgoing);
-    outgoing.once("close", () => answers.delete(outgoing));
+    outgoing.on("close", () => answers.delete(outgoing));
   }
 
   /**
@@ -181,12 +181,17 @@ export class Capacity {
   #refusalOfBody(incoming: IncomingMessage): Answer | undefined {
     if (!hasBody(incoming.headers)) return undefined;
     const most = Math.ceil(this.#limits.connectionsPerSource / 4);
-    if (this.#unfinished.countOf(incoming.socket) >= most) {
+    const source = networkOf(incoming.socket.remoteAddress);
+    const unread = this.#unread.getOrInsertComputed(source, () => new Set());
+    // A body that has arrived is read later in this turn of the event loop.
+    if (unread.size >= most) for (const earlier of unread) if (earlier.complete) unread.delete(earlier);
+    if (unread.size >= most) {
       return answerToError(
         new AyesError("overloaded", `this address has reached its limit of ${most} requests with an incomplete body`),
       );
     }
-    incoming.once("close", this.#unfinished.add(incoming.socket));
+    unread.add(incoming);
+    incoming.on("close", () => unread.delete(incoming) && unread.size === 0 && this.#unread.delete(source));
     return undefined;
   }
 }

@@ -79,7 +79,8 @@ export async function readBody(bindings: HttpBindings, most: number): Promise<Bu
   if (length > HEAVY_BYTES) await awaitTurn(bindings, length);
   invite(bindings);
   const patienceMs = patienceOf(bindings.incoming.socket);
-  const body = await withinOrThrow(patienceMs, gather(bindings, most), () => tooSlow(patienceMs));
+  const body =
+    takeArrived(bindings, most) ?? (await withinOrThrow(patienceMs, gather(bindings, most), () => tooSlow(patienceMs)));
   collectGarbageAfter(body.length);
   const digests = new Digests(bindings.incoming);
   digests.update(body);
@@ -110,6 +111,18 @@ function refusalOfForm(headers: IncomingHttpHeaders): AyesError | undefined {
     detail: "compressed request bodies are not supported",
     next: "send the body without content-encoding",
   });
+}
+
+/** A small body arrives with its headers, and so needs no listeners and no timer. Returns undefined for any other body. */
+function takeArrived(bindings: HttpBindings, most: number): Buffer | undefined {
+  const { incoming } = bindings;
+  const length = incoming.readableLength;
+  if (!incoming.complete || incoming.destroyed || length === 0 || length > most) return undefined;
+  shareOf(bindings).hold(length);
+  // With a size, the stream returns all its pieces as one buffer, but does not end yet.
+  const body: Buffer = incoming.read(length);
+  incoming.resume();
+  return body;
 }
 
 function gather(bindings: HttpBindings, most: number): Promise<Buffer> {

@@ -41,8 +41,8 @@ export class Digests {
 }
 
 function declaredIn(headers: IncomingHttpHeaders): Declared[] {
-  return FIELDS.flatMap((field) =>
-    (headers[field]?.toString().split(",") ?? []).flatMap((member) => {
+  return FIELDS.filter((field) => headers[field] !== undefined).flatMap((field) =>
+    `${headers[field]}`.split(",").flatMap((member) => {
       const entry = field === "content-md5" ? `md5=${member.trim()}` : member.trim();
       const [, name = "", value = ""] = /^([\w-]+)=:?([^:;]+)/.exec(entry) ?? [];
       const algorithm = ALGORITHMS.get(name.toLowerCase());
