@@ -2,9 +2,10 @@
 
 import type { HttpBindings } from "@hono/node-server";
 import { AyesError } from "../../../api/errors.js";
+import type { FileSource } from "../../../api/files.js";
 import { withinOrThrow } from "../../../async/deadline.js";
 import { HttpError } from "./answers.js";
-import { Digests } from "./digests.js";
+import { Digests, verified } from "./digests.js";
 
 /** A client must send this much in each `patienceMs`. */
 const LEAST_BYTES = 64 * 1024;
@@ -39,6 +40,16 @@ export async function* piecesOf(bindings: HttpBindings, patienceMs: number): Asy
   }
 }
 
+/** A small body arrives with its headers, and so needs no listeners and no timer. Returns undefined for any other body. */
+export function takeArrived({ incoming }: HttpBindings, most: number): Buffer | undefined {
+  const length = incoming.readableLength;
+  if (!incoming.complete || incoming.destroyed || length === 0 || length > most) return undefined;
+  // With a size, the stream returns all its pieces as one buffer, but does not end yet.
+  const body: Buffer = incoming.read(length);
+  incoming.resume();
+  return body;
+}
+
 /** Tells a client that waits for it (`expect: 100-continue`) to send its body. */
 export function invite({ incoming, outgoing }: HttpBindings): void {
   const waits = /\b100-continue\b/i.test(incoming.headers.expect ?? "");
@@ -70,7 +81,10 @@ export class Bodies {
     this.#patienceMs = patienceMs;
   }
 
-  async take<T>(bindings: HttpBindings, work: (pieces: AsyncIterable<Uint8Array>) => Promise<T>): Promise<T> {
+  async take<T>(bindings: HttpBindings, work: (body: FileSource) => Promise<T>): Promise<T> {
+    const arrived = takeArrived(bindings, LEAST_BYTES);
+    // Such a body is already in memory. If it counted, a burst of small files would reach the limit.
+    if (arrived) return work(verified(bindings.incoming, arrived));
     if (this.#count >= UPLOADS_MOST)
       throw new AyesError("overloaded", `the server has reached its limit of ${UPLOADS_MOST} concurrent uploads`);
     this.#count += 1;

@@ -11,10 +11,10 @@ import { Unreadable } from "../../../encoding/text/unreadable.js";
 import { GrowingBuffer } from "../../../support/growing-buffer.js";
 import { inUnits } from "../../../support/text.js";
 import { HttpError } from "./answers.js";
-import { cutOff, invite, tooSlow } from "./body-stream.js";
+import { cutOff, invite, takeArrived, tooSlow } from "./body-stream.js";
 import { patienceOf } from "./connection-limits.js";
 import { heapBytesOf, requireParsable } from "./costly-json.js";
-import { Digests } from "./digests.js";
+import { verified } from "./digests.js";
 import { takeIntakeTurn } from "./intake.js";
 import { HEAVY_BYTES, REQUEST_BYTES, Share } from "./memory.js";
 
@@ -79,13 +79,11 @@ export async function readBody(bindings: HttpBindings, most: number): Promise<Bu
   if (length > HEAVY_BYTES) await awaitTurn(bindings, length);
   invite(bindings);
   const patienceMs = patienceOf(bindings.incoming.socket);
-  const body =
-    takeArrived(bindings, most) ?? (await withinOrThrow(patienceMs, gather(bindings, most), () => tooSlow(patienceMs)));
+  const arrived = takeArrived(bindings, most);
+  if (arrived) shareOf(bindings).hold(arrived.length);
+  const body = arrived ?? (await withinOrThrow(patienceMs, gather(bindings, most), () => tooSlow(patienceMs)));
   collectGarbageAfter(body.length);
-  const digests = new Digests(bindings.incoming);
-  digests.update(body);
-  digests.verify();
-  return body;
+  return verified(bindings.incoming, body);
 }
 
 async function awaitTurn({ incoming, outgoing }: HttpBindings, length: number): Promise<void> {
@@ -111,18 +109,6 @@ function refusalOfForm(headers: IncomingHttpHeaders): AyesError | undefined {
     detail: "compressed request bodies are not supported",
     next: "send the body without content-encoding",
   });
-}
-
-/** A small body arrives with its headers, and so needs no listeners and no timer. Returns undefined for any other body. */
-function takeArrived(bindings: HttpBindings, most: number): Buffer | undefined {
-  const { incoming } = bindings;
-  const length = incoming.readableLength;
-  if (!incoming.complete || incoming.destroyed || length === 0 || length > most) return undefined;
-  shareOf(bindings).hold(length);
-  // With a size, the stream returns all its pieces as one buffer, but does not end yet.
-  const body: Buffer = incoming.read(length);
-  incoming.resume();
-  return body;
 }
 
 function gather(bindings: HttpBindings, most: number): Promise<Buffer> {

@@ -40,6 +40,14 @@ export class Digests {
   }
 }
 
+/** Returns the whole body of a request, or throws as `verify`. */
+export function verified(incoming: IncomingMessage, body: Buffer): Buffer {
+  const digests = new Digests(incoming);
+  digests.update(body);
+  digests.verify();
+  return body;
+}
+
 function declaredIn(headers: IncomingHttpHeaders): Declared[] {
   return FIELDS.filter((field) => headers[field] !== undefined).flatMap((field) =>
     `${headers[field]}`.split(",").flatMap((member) => {

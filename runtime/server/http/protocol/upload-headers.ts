@@ -41,7 +41,8 @@ function requireWhole(headers: IncomingHttpHeaders): void {
 /** SHA-256 in hexadecimal, if it is declared. `Digests` compares the other algorithms. */
 function digestIn(headers: IncomingHttpHeaders): string | undefined {
   const named = ["content-digest", "repr-digest", "digest"].flatMap((name) => {
-    const text = [headers[name] ?? []].flat().join(",");
+    const text = headers[name]?.toString();
+    if (text === undefined) return [];
     const pattern = name === "digest" ? LEGACY : FIELD;
     return sha256Members(text, name).map((member) => bytesIn(pattern.exec(member)?.[1], name));
   });
