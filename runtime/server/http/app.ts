@@ -11,6 +11,7 @@ import { matcherOf } from "./http-traffic.js";
 import { errorForClient } from "./incidents.js";
 import type { Pages } from "./pages.js";
 import { type Answer, answerToError, errorBody, refusal } from "./protocol/answers.js";
+import { cutOff } from "./protocol/body-stream.js";
 import { ANY_NAME, type Names, refusalOf, refusalOfPage, SESSION_PATH } from "./protocol/guard.js";
 import { noteToken } from "./protocol/idempotency-key.js";
 import { pathOf, type Request } from "./protocol/request.js";
@@ -65,6 +66,8 @@ export function publicApp<From extends object>(options: PublicOptions<From>): Ap
   const authenticated: Access<From> = (request, handle) =>
     identified(request, () => {
       const { incoming, outgoing } = request.env;
+      // The response of a client that has left meanwhile would never report its end.
+      if (incoming.socket.destroyed) throw cutOff();
       const client = authenticator.authenticate(incoming);
       if (client.token) noteToken(incoming, client.token.name);
       const forget = authenticator.endWithCredential(client, () => outgoing.destroy());

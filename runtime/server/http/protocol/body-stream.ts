@@ -82,11 +82,11 @@ export class Bodies {
   }
 
   async take<T>(bindings: HttpBindings, work: (body: FileSource) => Promise<T>): Promise<T> {
+    if (this.#count >= UPLOADS_MOST)
+      throw new AyesError("overloaded", `the server has reached its limit of ${UPLOADS_MOST} concurrent uploads`);
     const arrived = takeArrived(bindings, LEAST_BYTES);
     // Such a body is already in memory. If it counted, a burst of small files would reach the limit.
     if (arrived) return work(verified(bindings.incoming, arrived));
-    if (this.#count >= UPLOADS_MOST)
-      throw new AyesError("overloaded", `the server has reached its limit of ${UPLOADS_MOST} concurrent uploads`);
     this.#count += 1;
     try {
       return await work(piecesOf(bindings, this.#patienceMs));

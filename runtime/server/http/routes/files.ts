@@ -40,7 +40,7 @@ const LISTING = {
 };
 const Page = s.object({ files: s.list(s.named("File", Stat)) }, { next: s.partial(LISTING) });
 const ETag = s.text("The file's ETag: its digest in quotes.");
-const Wrote = s.object({ ...shared.COMMITTED, path: shared.Path, ...shared.CONTENT, etag: ETag });
+const Wrote = s.object({ ...shared.COMMITTED, path: shared.Path, ...shared.CONTENT, etag: ETag }, shared.POSITION);
 
 const CONDITIONS = {
   "if-match": s.text("The file must have one of these ETags. With *, the file must exist."),

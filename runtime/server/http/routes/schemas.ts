@@ -47,7 +47,7 @@ export const READ_OPTIONS = {
   replica: s.text("The replica that must answer."),
   deadlineMs,
 };
-/** Where a read stands among the commits. Not every engine reports it. */
+/** Where a read or a write stands among the commits. Not every engine reports it. */
 export const POSITION = { position: s.text("With this as `since`, a watch reports every later change.") };
 /** How a read was answered. */
 export const READING = {
@@ -124,7 +124,7 @@ export const LATE = { 504: "The request timed out." };
 export const NO_NODE = { 404: "The node does not exist." };
 export const NO_VOTER = { 404: "The node does not exist or does not vote." };
 export const WRITTEN = {
-  200: s.json(s.named("Committed", s.object(COMMITTED, { existed: s.flag() })), DURABLE),
+  200: s.json(s.named("Committed", s.object(COMMITTED, { existed: s.flag(), ...POSITION })), DURABLE),
   409: s.json(Refused, "Aborted. Nothing was written."),
   422: s.json(Failed, "The id or Idempotency-Key was already used for another request. Nothing was written."),
   503: s.json(Failed, "Nothing was written: the server is overloaded, a required node is down, or the disk is full."),
