@@ -47,7 +47,7 @@ export const READ_OPTIONS = {
   replica: s.text("The replica that must answer."),
   deadlineMs,
 };
-/** Where a read or a write stands among the commits. Not every engine reports it. */
+/** Where a read or a write stands among the commits. */
 export const POSITION = { position: s.text("With this as `since`, a watch reports every later change.") };
 /** How a read was answered. */
 export const READING = {
