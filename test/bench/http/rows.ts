@@ -21,7 +21,12 @@ type Requests = Record<string, Work>;
 type System = { requests: Requests; stop(): Promise<void> };
 
 /** The least shares of the baselines' rates. */
-const BOUNDS: Readonly<Record<string, number>> = {};
+const BOUNDS: Readonly<Record<string, number>> = {
+  "GET / etcd": 1.3,
+  "GET / empty Hono": 0.28,
+  "PUT / etcd": 0.8,
+  "transaction / etcd": 1.3,
+};
 
 /** `beside` is the folder of another built checkout, which then is the only baseline. A build is measured with and without a token. */
 export async function httpRows(rounds: number, forMs: number, beside?: string): Promise<Row[]> {
@@ -29,7 +34,7 @@ export async function httpRows(rounds: number, forMs: number, beside?: string): 
   const rows: Row[] = [];
   for (const hasToken of [false, true]) {
     const systems: Record<string, System> = { Ayes: await startAyes(HERE, hasToken) };
-    if (beside !== undefined) systems["the other build"] = await startAyes(resolve(beside), hasToken);
+    if (beside !== undefined) systems.other = await startAyes(resolve(beside), hasToken);
     else Object.assign(systems, { etcd: await startEtcd(), "empty Hono": await startEmpty() });
     for (const kind of Object.keys(systems.Ayes?.requests ?? {})) {
       const works = Object.entries(systems).flatMap(([name, { requests }]) =>
@@ -47,7 +52,7 @@ export async function httpRows(rounds: number, forMs: number, beside?: string): 
 }
 
 /** `count` counts the requests of one kind. No two concurrent requests write the same key. */
-export function requestsOf(client: LightClient): Requests {
+function requestsOf(client: LightClient): Requests {
   const put = (key: string) => ({ op: "put", key, value: VALUE });
   return {
     PUT: (count) => client.send("PUT", `/v1/keys/key/${count % LOAD.keys}`, `"${VALUE}"`),
