@@ -43,6 +43,8 @@ t.test("reads wait for a replica that stalls, and only those beyond the limit in
   const keys = Array.from({ length: 1000 }, (_, n) => String(n).padEnd(1000, "k"));
   const read = (times: number, deadlineMs: number) =>
     Promise.all(Array.from({ length: times }, () => codeOf(cluster.read(keys, { replica: "n1", deadlineMs }))));
+  // n2 may have answered earlier reads that still fill the backlog of n1. n1 answers this read only after them.
+  await cluster.get("a", { replica: "n1", ...GENEROUS });
   const thaw = await freeze(cluster, "n1");
   const hasty = await read(120, 1);
   t.same(new Set(hasty.slice(0, 80)), new Set(["timeout"]));
