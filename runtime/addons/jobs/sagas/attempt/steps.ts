@@ -152,6 +152,9 @@ export class Steps implements KnownSteps {
     const withheld = received.blame(thrown) ? received.doubtful : [];
     if (withheld.length === 0 || !journal.strict || this.#host.whyNotRunning()) return;
     const rows = journal.known.filter(({ name }) => !this.#nested.has(name));
+    // A retry looks like a run in which the failed step was slow. No step outlasts a wait, so the handler may rely on its end after one.
+    const failedAt = Math.min(...withheld.map(({ finishedAt = 0 }) => finishedAt));
+    if (rows.some(({ kind, finishedAt = -1 }) => kind in WAITING_METHODS && finishedAt >= failedAt)) return;
     const outcomeOf = (row: StepRow): Outcome | undefined =>
       isFinal(row) ? journal.outcomeOf(row) : received.all.find(({ step }) => step.name === row.name);
     await journal.readValues(rows.filter(({ state }) => state === "done"));

@@ -224,6 +224,24 @@ scenario("a fallback that follows another step's success makes the failure final
   t.same([mailer.sent, held], [["ann", "refund"], 0]);
 });
 
+scenario("a fallback that checks a flag after a sleep makes the failure final", async (t, s) => {
+  const payments: string[] = [];
+  const pay = (job: Job, means: string) =>
+    job.call(means, () =>
+      means === "card" && job.attempt === 1 ? Promise.reject(new Error("status 503")) : payments.push(means),
+    );
+  const handler = async (job: Job) => {
+    let isPaid = false;
+    const card = pay(job, "card").then(() => (isPaid = true));
+    card.catch(() => undefined);
+    await job.sleep("grace", HOUR_MS);
+    if (!isPaid) await pay(job, "wallet");
+    await card;
+  };
+  await s.queue.drain(handler, SKIP_DELAYS);
+  t.same([payments, (await s.get()).state], [["wallet"], "failed"]);
+});
+
 t.test("only the application's own rejection ends the process", async (t) => {
   const program = `
     import { open } from ${JSON.stringify(import.meta.resolve("../../../../../runtime/client.js"))};
