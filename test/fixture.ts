@@ -3,7 +3,6 @@
  * product's default of five seconds can expire on a busy machine. Most tests examine outcomes, so `aborts` defaults to `"return"` here.
  */
 
-import { setMaxListeners } from "node:events";
 import { PATIENCE_MS, poll, until } from "../cli/terminal/polling.js";
 import { DEFAULT_DEADLINE_MS } from "../runtime/api/limits.js";
 import { Deadline } from "../runtime/async/deadline.js";
@@ -25,9 +24,6 @@ import type { Write } from "../runtime/transactions/writes/write.js";
 
 /** The options that the fixture adds. It is longer than the limit of `until`, so that a hanging test says what it waited for. */
 export const GENEROUS = { deadlineMs: 2 * PATIENCE_MS };
-/** The options of a write that must be a transaction of its own, and otherwise runs as usual. */
-export const UNBATCHED: { signal: AbortSignal } = { signal: new AbortController().signal };
-setMaxListeners(0, UNBATCHED.signal);
 /** Settings for a test that counts messages or aborts: no node repeats a message or inquires because another node is slow. */
 export const NO_RESENDS = { resendAfterMs: PATIENCE_MS, inquireAfterMs: PATIENCE_MS };
 

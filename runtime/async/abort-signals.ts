@@ -14,7 +14,11 @@ export function checkSignal(signal: unknown): AbortSignal {
 }
 
 /** What `work` resolves with, or what `instead` gives or throws as soon as the signal is aborted. */
-export function unlessAborted<T>(signal: AbortSignal | undefined, work: Promise<T>, instead: () => T): Promise<T> {
+export function unlessAborted<T>(
+  signal: AbortSignal | undefined,
+  work: Promise<T>,
+  instead: () => T | Promise<T>,
+): Promise<T> {
   if (!signal) return work;
   return new Promise((resolve, reject) => {
     const stop = () => {
@@ -54,14 +58,26 @@ export async function abortedAfter<T>(
 }
 
 /** The transaction that a program asks for: `id` is one of its own, under which it may have been sent before. */
-type Asked = { id?: string | undefined; signal?: AbortSignal | undefined };
+type Asked = { id?: string | undefined; signal?: AbortSignal | undefined; onCancel?: (unknown: Result) => void };
 
-/** Commits, and answers `unknown` when the signal is aborted meanwhile. `txn` gives the id that it has by then. */
-export async function commitUnlessAborted({ id, signal }: Asked, txn: () => string, commit: () => Promise<Result>) {
+/**
+ * Commits, and answers `unknown` when the signal is aborted meanwhile. `txn` gives the id that it has by then, and `commit` must not take
+ * another id afterwards. If there is an `onCancel`, it gets that answer instead, and the wait goes on.
+ */
+export async function commitUnlessAborted(
+  { id, signal, onCancel }: Asked,
+  txn: () => string,
+  commit: () => Promise<Result>,
+) {
   if (!signal) return commit();
   const end = (outcome: "aborted" | "unknown") => (): Result => ({ outcome, txn: txn(), why: CANCELLED });
   if (signal.aborted) return end(id === undefined ? "aborted" : "unknown")();
-  return unlessAborted(signal, commit(), end("unknown"));
+  const committing = commit();
+  if (!onCancel) return unlessAborted(signal, committing, end("unknown"));
+  return unlessAborted(signal, committing, () => {
+    onCancel(end("unknown")());
+    return committing;
+  });
 }
 
 /** Runs a read with its options except `signal`, which stays in this process. Rejects with `cancelled` when the signal is aborted. */

@@ -22,7 +22,7 @@ import { withCheckedCalls } from "../validation/call-forms.js";
 import { requireOptions } from "../validation/options.js";
 import { ClusterStore } from "./cluster-store.js";
 import { enclosingAttempt, outerWriteRefusal } from "./outer-calls.js";
-import type { EngineStore } from "./store.js";
+import { type EngineStore, writerOf } from "./store.js";
 
 type Ended = Result | FunctionResult<unknown>;
 /** The calls of a part that resolve with how a transaction ended. `true` marks those that always commit by themselves. */
@@ -77,6 +77,12 @@ const stores = new WeakMap<object, EngineStore>();
 /** The store behind a view. A server owns the arguments that it has received and reads every result, so it needs no view. */
 export function storeBehind<Kind extends ReturningStore>(view: Kind): Kind {
   return (stores.get(view) ?? view) as Kind;
+}
+
+/** Makes each later write of the store a transaction of its own. */
+export function withoutBatches<Kind extends ReturningStore>(view: Kind): Kind {
+  writerOf(storeBehind(view)).formsBatches = false;
+  return view;
 }
 
 /** Checks the options of `call`, and opens a store with all but `aborts`. */

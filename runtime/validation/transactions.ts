@@ -11,7 +11,7 @@ import type {
 import { AyesError } from "../api/errors.js";
 import type { StagedContent } from "../api/files.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../api/limits.js";
-import type { Check, DecisionOptions, Operation } from "../api/operations.js";
+import type { Check, DecisionOptions, Operation, Result } from "../api/operations.js";
 import type { Signal } from "../api/signal.js";
 import { checkSignal } from "../async/abort-signals.js";
 import { Deadline } from "../async/deadline.js";
@@ -78,6 +78,8 @@ export type CheckedTransaction = Omit<CheckedOptions, "deadlineMs"> & {
   decider?: string;
   /** The number of independent writes that this transaction combines. Such a batch aborts instead of waiting for a key. */
   batchSize?: number;
+  /** Gets the result for a batch's cancelled writes. The engine then goes on to the real result, which its other writes need. */
+  onCancel?: (unknown: Result) => void;
 };
 
 /** Checks a whole transaction, with the limits on all of it, and starts its deadline. */

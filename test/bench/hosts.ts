@@ -3,6 +3,7 @@
 import { drive, newBoard, preload } from "../../cli/prove/bench/load.js";
 import type { ReturningCluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
+import { withoutBatches } from "../../runtime/transactions/public-store.js";
 import { LOAD, type Row, ratio } from "./applications.js";
 import { median } from "./median.js";
 
@@ -26,6 +27,6 @@ export async function hostRows(rounds: number, forMs: number): Promise<Row[]> {
 }
 
 async function putRate(cluster: ReturningCluster, forMs: number): Promise<number> {
-  const { committed, tookMs } = await drive(cluster, { ...LOAD, forMs }, newBoard());
+  const { committed, tookMs } = await drive(withoutBatches(cluster), { ...LOAD, forMs }, newBoard());
   return (committed * 1000) / tookMs;
 }

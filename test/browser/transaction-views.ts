@@ -6,7 +6,8 @@ import { diagramOf } from "../../cli/diagram/diagram.js";
 import { inTextbookTerms } from "../../cli/diagram/terms.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Trace, TraceSummary } from "../../runtime/api/cluster/tracing.js";
-import { open, serve, UNBATCHED } from "../fixture.js";
+import { withoutBatches } from "../../runtime/transactions/public-store.js";
+import { open, serve } from "../fixture.js";
 import type { Test } from "../tap.js";
 import { Visit } from "./browser.js";
 import { PAGES } from "./pages.js";
@@ -169,8 +170,9 @@ export async function manyStayResponsive(t: Test, browser: Browser): Promise<voi
     await serving.close();
     await cluster.close();
   });
+  withoutBatches(cluster);
   const fill = async (lane: number) => {
-    for (let number = lane; number < MANY; number += LANES) await cluster.put(`many/${number}`, number, UNBATCHED);
+    for (let number = lane; number < MANY; number += LANES) await cluster.put(`many/${number}`, number);
   };
   await Promise.all(Array.from({ length: LANES }, (_, lane) => fill(lane)));
   const list = async () => (await cluster.tracing.traces({ limit: MANY })) as TraceSummary[];

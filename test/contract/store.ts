@@ -1,7 +1,7 @@
 /** What every `Store` promises, wherever its keys are. */
 
 import type { AyesError, Check, Result, StagedContent, Transaction } from "../../runtime/client.js";
-import { GENEROUS, UNBATCHED } from "../fixture.js";
+import { GENEROUS } from "../fixture.js";
 import { timeLimit } from "../limits.js";
 import type { Programs, Share, Tried } from "../runtime/addons/jobs/shops.js";
 import { take } from "../runtime/transactions/watching.js";
@@ -205,7 +205,7 @@ rule("a watch sees each transaction once, in order, also after a pause", async (
 
 rule("a watch resumes from the position of any event", async (t, [shop, other]) => {
   const query = { prefix: "resumed/", since: (await shop.changes()).position };
-  const put = (index: number) => (index % 2 ? shop : other).put(`resumed/${index}`, index, UNBATCHED);
+  const put = (index: number) => (index % 2 ? shop : other).put(`resumed/${index}`, index, { id: `resumed-${index}` });
   await Promise.all(Array.from({ length: 8 }, (_, index) => put(index)));
   const events = await take(shop.watch(query), 8);
   for (const [index, { position: since }] of events.slice(0, -1).entries())

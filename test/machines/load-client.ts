@@ -5,6 +5,7 @@ import { drive, newBoard, STOP } from "../../cli/prove/bench/load.js";
 import { type TapeFile, Tapes } from "../../cli/prove/bench/tape.js";
 import { connect } from "../../cli/terminal/engine.js";
 import { PATIENCE_MS } from "../../cli/terminal/polling.js";
+import { withoutBatches } from "../../runtime/transactions/public-store.js";
 
 /** The client creates the file `ready` after its first commit. The origin of the history travels as text. */
 export type ClientsAt = { url: string; ready: string; history: Omit<TapeFile, "origin"> & { origin: string } };
@@ -22,14 +23,16 @@ const tapes = new Tapes({ ...history, origin: BigInt(history.origin) });
 
 async function commits(): Promise<boolean> {
   for (const end = performance.now() + PATIENCE_MS; performance.now() < end;) {
-    const { committed } = await drive(cluster, { ...load, forMs: 100 }, newBoard(), () => tapes.newTape());
+    const { committed } = await drive(withoutBatches(cluster), { ...load, forMs: 100 }, newBoard(), () =>
+      tapes.newTape(),
+    );
     if (committed > 0) return true;
   }
   return false;
 }
 
 if (await commits()) writeFileSync(ready, "");
-await drive(cluster, { ...load, forMs: 600_000 }, board, () => tapes.newTape());
+await drive(withoutBatches(cluster), { ...load, forMs: 600_000 }, board, () => tapes.newTape());
 const seen: Seen = { hasRecovered: await commits() };
 tapes.close();
 await cluster.close();

@@ -6,6 +6,7 @@ import { Piscina } from "piscina";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import { childEnvironment, childFlags } from "../../../runtime/support/child-programs.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
+import { withoutBatches } from "../../../runtime/transactions/public-store.js";
 import { count } from "../../terminal/measurements.js";
 import { type Board, drive, type Load, newTally, type Tally } from "./load.js";
 import { mergeHistories, type TapeFile, Tapes } from "./tape.js";
@@ -19,7 +20,7 @@ export function localFleet(cluster: ReturningCluster, history: string | undefine
   const place = { origin: process.hrtime.bigint(), first: 0, step: 1 };
   const tapes = history === undefined ? undefined : new Tapes({ ...place, file: history });
   return {
-    run: (load, board) => drive(cluster, load, board, tapes && (() => tapes.newTape())),
+    run: (load, board) => drive(withoutBatches(cluster), load, board, tapes && (() => tapes.newTape())),
     close: async () => tapes?.close(),
   };
 }

@@ -1,6 +1,5 @@
 /** Generates the load of a benchmark: many clients, each with one request under way. */
 
-import { setMaxListeners } from "node:events";
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
@@ -104,7 +103,7 @@ class Client {
   readonly #tally: Tally;
   readonly #endAt: number;
   readonly #value: string;
-  readonly #options: Pick<TransactOptions, "protocol" | "signal">;
+  readonly #options: Pick<TransactOptions, "protocol">;
 
   constructor(cluster: ReturningCluster, load: Load, board: Board, tally: Tally, endAt: number) {
     this.#cluster = cluster;
@@ -113,10 +112,7 @@ class Client {
     this.#tally = tally;
     this.#endAt = endAt;
     this.#value = sampleValue(load);
-    // A write with a signal joins no batch, so the report has the costs of single transactions.
-    const { signal } = new AbortController();
-    setMaxListeners(0, signal);
-    this.#options = load.protocol ? { protocol: load.protocol } : { signal };
+    this.#options = load.protocol ? { protocol: load.protocol } : {};
   }
 
   /** One client. Its state is all in its loop and on its tape, so that one object serves them all. */

@@ -11,6 +11,7 @@ import { Admission } from "../../async/admission.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import type { Deadline } from "../../async/deadline.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
+import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { coreKey } from "../../encoding/user-keys.js";
 import { BATCH_ABORTED, idInBatch } from "../../engines/batches/unknown-batches.js";
 import type { Capabilities, Failed } from "../../engines/engine.js";
@@ -32,6 +33,7 @@ const MAX_WRITE_ENTRIES = 64;
 const MIN_DEADLINE_MS = 500;
 /** How long all writes are sent alone while batches keep failing, as they do at a server with a validator. */
 const SUSPENSION: Backoff = { firstMs: 2, maxMs: 1000 };
+const FUNCTION_RECORDS = hiddenKey(["answer"]);
 const QUEUED_TOO_LONG: Why = {
   code: "overloaded",
   detail: "the write waited for earlier writes of this process until too little of its deadline (deadlineMs) was left",
@@ -51,18 +53,20 @@ export type Batch = {
   result: Deferred<Result>;
   /** Resolves when later writes of its keys may be sent. It exists only once such a write waits. */
   released?: Deferred<void>;
+  /** Is set once the batch is sent. Cancelling it stops its retries, and resolves with the result for a cancelled write. */
+  cancel?: () => Promise<Result>;
 };
 
-/** Whether the options and the content of a write allow a batch. Files, ranges, jobs and idempotency records stay out of batches. */
+/** Whether the options and the content of a write allow a batch. Files, ranges and jobs stay out of batches. */
 export function isBatchable(write: Write): boolean {
-  const { operations, checks, id, protocol, signal, retry, ofFunction } = write;
-  if ((id ?? protocol ?? signal ?? ofFunction?.commit) !== undefined || retry === false) return false;
+  const { operations, checks, id, protocol, retry, ofFunction } = write;
+  if ((id ?? protocol ?? ofFunction?.commit) !== undefined || retry === false) return false;
   if (operations.length === 0 || operations.length + checks.length > MAX_WRITE_ENTRIES) return false;
-  return operations.every(isOfUser) && checks.every(isOfUser) && sizeOf(write) <= MAX_SIZE / 4;
+  return operations.every(isShareable) && checks.every(isShareable) && sizeOf(write) <= MAX_SIZE / 4;
 }
 
-function isOfUser(entry: { key: string } | { range: unknown }): boolean {
-  return "key" in entry && !isOwnKey(entry.key);
+function isShareable(entry: { key: string } | { range: unknown }): boolean {
+  return "key" in entry && (!isOwnKey(entry.key) || entry.key.startsWith(FUNCTION_RECORDS));
 }
 
 export class Batches {
@@ -107,7 +111,8 @@ export class Batches {
     const keys = checked.length === 0 ? written : [...written, ...checked];
     const isSuspended = this.#failures > 0 && performance.now() < this.#suspendedUntil;
     const isHurried = write.deadline.deadlineMs < (minBatchDeadlineMs?.() ?? MIN_DEADLINE_MS);
-    if (isSuspended || isHurried || keys.some((key) => this.#hot.isOutOfBatches(key))) return undefined;
+    if (isSuspended || isHurried || write.signal?.aborted) return undefined;
+    if (keys.some((key) => this.#hot.isOutOfBatches(key))) return undefined;
     const [entries, size] = [write.operations.length + write.checks.length, sizeOf(write)];
     let batch = this.#open.get(write.sender);
     // The queue lets additions to one key pass together.
@@ -139,10 +144,16 @@ export class Batches {
   /** Resolves with whether the batch has committed. */
   async #run(batch: Batch, send: (write: Write) => Promise<Result>): Promise<boolean> {
     if (this.#open.get(batch.sender) === batch) this.#open.delete(batch.sender);
+    const [first] = batch.writes;
     const isShared = batch.writes.length > 1;
+    batch.cancel = () => batch.result.promise;
+    if (!first) {
+      this.#release(batch);
+      return false;
+    }
     let hasCommitted = false;
     try {
-      const sending = send(isShared ? combined(batch) : (batch.writes[0] as Write));
+      const sending = send(isShared ? combined(batch) : first);
       if (!isShared) this.#release(batch);
       const result = await sending;
       if (isShared) this.#note("why" in result ? result.why : undefined);
@@ -164,7 +175,7 @@ export class Batches {
   }
 
   #note(failure: Why | undefined): void {
-    if (failure?.code === "overloaded") return;
+    if (failure?.code === "overloaded" || failure?.code === "cancelled") return;
     this.#failures = failure ? this.#failures + 1 : 0;
     if (failure?.key !== undefined) this.#hot.keepOutOfBatches(coreKey(failure.key));
     if (failure && (failure.key === undefined || this.#failures > 1))
@@ -172,13 +183,21 @@ export class Batches {
   }
 }
 
-function combined({ writes, deadline, sender }: Batch): Write {
+function combined(batch: Batch): Write {
+  const { writes, deadline, sender } = batch;
   const [operations, checks]: [Write["operations"], Write["checks"]] = [[], []];
   for (const write of writes) {
     operations.push(...write.operations);
     checks.push(...write.checks);
   }
-  return { operations, checks, id: undefined, protocol: undefined, deadline, batchSize: writes.length, sender };
+  const whole = { operations, checks, id: undefined, protocol: undefined, deadline, batchSize: writes.length, sender };
+  if (!writes.some(({ signal }) => signal)) return whole;
+  const [controller, cancelled] = [new AbortController(), deferred<Result>()];
+  batch.cancel = () => {
+    controller.abort();
+    return Promise.race([cancelled.promise, batch.result.promise]);
+  };
+  return { ...whole, signal: controller.signal, onCancel: cancelled.resolve };
 }
 
 /** What the failure of a batch means for one of its writes. The reason of an abort can concern another write. */

@@ -1,4 +1,4 @@
-/** Says what follows an attempt of a write that has not committed. It is pure, and `writer.ts` has the loop that asks it. */
+/** Says what follows an attempt of a write that has not committed. It is pure, and `send-loop.ts` has the loop that asks it. */
 
 import { isTransient, type Why } from "../../api/errors.js";
 import { BATCH_ABORTED } from "../../engines/batches/unknown-batches.js";
@@ -55,7 +55,8 @@ function maySplit({ code }: Why, { batch, hasTime }: AttemptFacts): boolean {
 
 function mayRepeat(why: Why, facts: AttemptFacts): boolean {
   if (!facts.hasTime || facts.isCancelled) return false;
-  if (facts.isOfFunction || facts.batch === "outlasted") return true;
+  // Another write of the batch has been cancelled, and has stopped its repetitions.
+  if (facts.isOfFunction || facts.batch === "outlasted" || why.code === "cancelled") return true;
   // With these two reasons, a heuristic decision contradicts the log, and only an operator can say what was written.
   return !facts.batch && why.code !== "abandoned" && why.code !== "repeated" && mayPass(why, facts);
 }

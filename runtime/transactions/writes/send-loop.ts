@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ERRORS } from "../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Result } from "../../api/operations.js";
-import { unlessAborted } from "../../async/abort-signals.js";
+import { CANCELLED, unlessAborted } from "../../async/abort-signals.js";
 import { newId } from "../../encoding/ids.js";
 import { batchOf, repeatInBatch } from "../../engines/batches/unknown-batches.js";
 import type { Engine, Failed, NodeOutlook } from "../../engines/engine.js";
@@ -115,7 +115,10 @@ export class SendLoop {
 
   async #resultInBatch(sending: Sending, batch: Batch): Promise<Result> {
     try {
-      const result = await batch.result.promise;
+      const { signal } = sending.write;
+      const result = await (signal
+        ? unlessAborted(signal, batch.result.promise, () => cancel(sending, batch))
+        : batch.result.promise);
       if (batch.writes.length === 1) sending.batch = undefined;
       return sending.batch && result.outcome === "committed" ? { ...result } : result;
     } catch (error) {
@@ -177,4 +180,12 @@ export class SendLoop {
       batch: batch && (patienceMs > Math.max(0, batch.deadline.leftMs) ? "outlasted" : "not-outlasted"),
     };
   }
+}
+
+/** A write leaves a batch that has not been sent. Afterwards its outcome is that of the batch, which goes on for the other writes. */
+function cancel(sending: Sending, batch: Batch): Result | Promise<Result> {
+  if (batch.cancel) return batch.cancel();
+  batch.writes.splice(batch.writes.indexOf(sending.write), 1);
+  sending.batch = undefined;
+  return { outcome: "aborted", txn: newId(), why: CANCELLED };
 }

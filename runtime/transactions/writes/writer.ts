@@ -38,6 +38,8 @@ type Rules = Pick<Write, "id" | "retry" | "decision" | "sender" | "ownChecks" | 
 export class Writer {
   readonly engine: Engine;
   readonly keyed: KeyedWrites;
+  /** `ayes bench` turns batches off, because it reports the costs of single transactions. */
+  formsBatches: boolean;
   readonly #options: WriterOptions;
   readonly #queue = new WriteQueue((txn) => this.#outcome(txn));
   readonly #loop: SendLoop;
@@ -47,6 +49,7 @@ export class Writer {
   constructor(engine: Engine, options: WriterOptions) {
     this.engine = engine;
     this.#options = options;
+    this.formsBatches = options.ordersWrites === true;
     this.#loop = new SendLoop(engine);
     this.keyed = new KeyedWrites(engine, (txn) => this.#outcome(txn));
   }
@@ -78,7 +81,7 @@ export class Writer {
   async #inTurn(write: Write, early?: QueuedWrite): Promise<Result> {
     const { batches } = this.#loop;
     const isOrdered = this.#orders(write);
-    const mayBatch = this.#options.ordersWrites === true && isBatchable(write);
+    const mayBatch = this.formsBatches && isBatchable(write);
     if (!isOrdered && !mayBatch && batches.isIdle) return await this.#loop.send(write, false);
     const queued = early ?? this.#queue.enter(this.#keysOf(write, isOrdered));
     let result: Result | undefined;

@@ -3,9 +3,10 @@
 import { settle } from "../../../cli/prove/torture/health.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../runtime/api/operations.js";
+import { withoutBatches } from "../../../runtime/transactions/public-store.js";
 import { violations } from "../../crash/invariants.js";
 import { Load } from "../../crash/load.js";
-import { defaultDeadlines, serve, UNBATCHED } from "../../fixture.js";
+import { defaultDeadlines, serve } from "../../fixture.js";
 import { rounds } from "../../sample.js";
 import { type Test, t } from "../../tap.js";
 
@@ -152,9 +153,10 @@ t.test("outcomes beyond the retention are expired, never wrong, and logs stay bo
   const data = t.testdir();
   const settings = { retainedOutcomes: 50 };
   const bounded = await cluster(t, { data, temporary: false, settings });
+  withoutBatches(bounded);
   const ids: string[] = [];
   for (let batch = 0; batch < 20; batch += 1) {
-    const results = await Promise.all(Array.from({ length: 50 }, (_, key) => bounded.put(`k${key}`, batch, UNBATCHED)));
+    const results = await Promise.all(Array.from({ length: 50 }, (_, key) => bounded.put(`k${key}`, batch)));
     ids.push(...results.map(({ txn }) => txn));
   }
   const [oldest = ""] = ids;

@@ -2,7 +2,8 @@
 
 import { until } from "../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../runtime/api/cluster/cluster.js";
-import { NO_RESENDS, open, UNBATCHED } from "../../fixture.js";
+import { withoutBatches } from "../../../runtime/transactions/public-store.js";
+import { NO_RESENDS, open } from "../../fixture.js";
 import { sample } from "../../sample.js";
 import { t } from "../../tap.js";
 
@@ -80,9 +81,10 @@ t.test("in one phase a commit sends 2 messages and forces 1 record", async (t) =
 t.test("with 64 clients at most 0.3 flushes a transaction, over all nodes", async (t) => {
   const cluster = await open({ temporary: true });
   t.teardown(() => cluster.close());
+  withoutBatches(cluster);
   const { flushes } = await costOf(cluster, CLIENTS * ROUNDS, async () => {
     const client = async (name: number) => {
-      for (let round = 0; round < ROUNDS; round += 1) await cluster.put(`k${name}-${round}`, "v", UNBATCHED);
+      for (let round = 0; round < ROUNDS; round += 1) await cluster.put(`k${name}-${round}`, "v");
     };
     await Promise.all(Array.from({ length: CLIENTS }, (_, name) => client(name)));
   });

@@ -2,7 +2,8 @@
 
 import { Random } from "../../../cli/prove/simulation/random.js";
 import type { WatchEvent } from "../../../runtime/client.js";
-import { connect, GENEROUS, open, serve, UNBATCHED } from "../../fixture.js";
+import { withoutBatches } from "../../../runtime/transactions/public-store.js";
+import { connect, GENEROUS, open, serve } from "../../fixture.js";
 import { timeLimit } from "../../limits.js";
 import { seed } from "../../sample.js";
 import { t } from "../../tap.js";
@@ -26,12 +27,13 @@ const ties = (): number[] => [...events.keys()].filter((at) => numberOf(events[a
 const resultPositions = new Map<string, string | undefined>();
 
 async function write(key: string): Promise<void> {
-  const options = random.pick([UNBATCHED, { id: key }, { id: key }, { protocol: "2pc" }, { protocol: "3pc" }] as const);
+  const options = random.pick([{}, { id: key }, { id: key }, { protocol: "2pc" }, { protocol: "3pc" }] as const);
   const result = await cluster.put(key, 1, options);
   if (result.outcome !== "committed") throw new Error(`${key} has not committed: ${JSON.stringify(result)}`);
   resultPositions.set(key, result.position);
 }
 
+withoutBatches(cluster);
 // With these delays, the writes of the two coordinators reach the replicas in opposite orders.
 await cluster.delay("c1", "n2", 40);
 await cluster.delay("c2", "n1", 40);

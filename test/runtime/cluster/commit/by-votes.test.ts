@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { ReturningCluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../runtime/api/operations.js";
-import { UNBATCHED } from "../../../fixture.js";
+import { withoutBatches } from "../../../../runtime/transactions/public-store.js";
 import { sample } from "../../../sample.js";
 import { t } from "../../../tap.js";
 import { opened } from "../validators/ruled-cluster.js";
@@ -60,10 +60,10 @@ t.test("a conflict is told with its reason, and frees the keys at once", async (
 
 t.test("ids that are sent again after a node died do not run twice", async (t) => {
   const cluster = await opened(t, { temporary: true, replicas: 3 });
+  withoutBatches(cluster);
   const ends: string[] = [];
   for (const [round, victim] of VICTIMS.entries()) {
-    const put = (index: number, id?: string) =>
-      cluster.put(`${round}/${index}`, round, id === undefined ? UNBATCHED : { id });
+    const put = (index: number, id?: string) => cluster.put(`${round}/${index}`, round, id === undefined ? {} : { id });
     const asked = Array.from({ length: PUTS }, (_, index) => put(index));
     await Promise.race([asked[round * 3], sleep(round)]);
     await cluster.crash(victim);

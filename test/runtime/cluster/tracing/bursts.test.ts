@@ -5,7 +5,8 @@ import type { JournalLine } from "../../../../runtime/api/cluster/journal.js";
 import { TraceBook } from "../../../../runtime/cluster/tracing/trace-book.js";
 import { Tracer } from "../../../../runtime/cluster/tracing/tracer.js";
 import { partOf, splitByTransaction } from "../../../../runtime/nodes/instrumentation/trace-filter.js";
-import { answeredStatus, open, UNBATCHED } from "../../../fixture.js";
+import { withoutBatches } from "../../../../runtime/transactions/public-store.js";
+import { answeredStatus, open } from "../../../fixture.js";
 import { t } from "../../../tap.js";
 
 const OPTIONS = { folder: undefined, nodes: () => ["c1", "n1"], records: async () => [], unfinished: () => 0 };
@@ -84,7 +85,8 @@ t.test("the share falls before a burst is sent to the nodes", async (t) => {
   cluster.tracing.observe((event) => {
     if (event.kind === "share") share = event.share;
   });
-  const puts = Array.from({ length: 1000 }, (_, n) => cluster.put(`key/${n}`, n, UNBATCHED));
+  withoutBatches(cluster);
+  const puts = Array.from({ length: 1000 }, (_, n) => cluster.put(`key/${n}`, n));
   // No message of a node can arrive while only microtasks run.
   for (let tick = 0; tick < 100; tick += 1) await undefined;
   t.ok(share < 1, `the share is ${share}`);

@@ -1,6 +1,7 @@
 /** Concurrent writes of one process commit together, and each of them ends as it would alone. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { poll } from "../../../../cli/terminal/polling.js";
 import type { Result, ReturningStore } from "../../../../runtime/client.js";
 import type { Test } from "../../../tap.js";
 import { onEveryEngine, outcomesOf, times, transactionsOf } from "./engines.js";
@@ -51,11 +52,58 @@ CASES["deletions, additions, expiries, checks and functions share it too"] = asy
 };
 
 CASES["some writes are always transactions of their own"] = async (t, app) => {
-  const { signal } = new AbortController();
-  const kinds = { retry: () => ({ retry: false }), signal: () => ({ signal }), id: (id: string) => ({ id }) };
+  const kinds = { retry: () => ({ retry: false }), id: (id: string) => ({ id }) };
   for (const [name, optionsOf] of Object.entries(kinds)) {
     const results = await Promise.all(times(4, (at) => app.put(`${name}/${at}`, 1, optionsOf(`own-${at}`) as object)));
     t.same([outcomesOf(results), transactionsOf(results)], [["committed"], 4], name);
+  }
+};
+
+CASES["writes with a signal, and functions with an id, share a transaction"] = async (t, app) => {
+  const puts = await Promise.all(
+    times(8, (at) => app.put(`signal/${at}`, 1, { signal: new AbortController().signal })),
+  );
+  t.same([outcomesOf(puts), transactionsOf(puts)], [["committed"], 1]);
+  const all = () =>
+    Promise.all(times(40, (at) => app.transaction((t) => t.add(`once/${at}`, 1), { id: `once-${at}` })));
+  const [first, again] = [await all(), await all()];
+  t.ok(transactionsOf(first) < 40, `${transactionsOf(first)} transactions`);
+  t.same([outcomesOf(first), again.map(({ txn }) => txn)], [["committed"], first.map(({ txn }) => txn)]);
+  t.same(
+    new Set(
+      await valuesOf(
+        app,
+        times(40, (at) => `once/${at}`),
+      ),
+    ),
+    new Set([1]),
+  );
+  t.match(await app.outcome("once-7"), { outcome: "committed" });
+};
+
+CASES["a cancelled write leaves its batch, or alone gets an unknown outcome"] = async (t, app) => {
+  const moments = { before: (abort: () => void) => abort(), during: process.nextTick, later: setImmediate };
+  for (const [name, at] of Object.entries(moments)) {
+    const [keys, controller] = [times(4, (index) => `${name}/${index}`), new AbortController()];
+    const writes = keys.map((key, index) =>
+      app.transact([{ op: "add", key, delta: 1 }], index ? {} : { signal: controller.signal }),
+    );
+    at(() => controller.abort());
+    const [cancelled, ...others] = (await Promise.all(writes)) as [Result, ...Result[]];
+    t.same([outcomesOf(others), transactionsOf(others)], [["committed"], 1], name);
+    if (name === "before") t.match(cancelled, { outcome: "aborted", why: { code: "cancelled" } });
+    const { outcome } =
+      cancelled.outcome === "unknown"
+        ? await poll(
+            () => app.outcome(cancelled.txn),
+            (answer) => answer.outcome !== "undecided",
+          )
+        : cancelled;
+    t.same(
+      await valuesOf(app, keys),
+      [outcome === "committed" ? 1 : undefined, 1, 1, 1],
+      `${name}: ${cancelled.outcome}`,
+    );
   }
 };
 

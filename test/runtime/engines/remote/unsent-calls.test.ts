@@ -45,6 +45,8 @@ t.test("a write that is cancelled during an outage is not sent afterwards", asyn
   const controller = new AbortController();
   const cancelled = client.put("cancelled", 1, { signal: controller.signal });
   const kept = client.put("kept", 1, { signal: new AbortController().signal });
+  // Both writes now wait for the connection in one batch.
+  await new Promise(setImmediate);
   controller.abort();
   t.match(await cancelled, { outcome: "unknown", why: { code: "cancelled" } });
   proxy.rule = () => ({});

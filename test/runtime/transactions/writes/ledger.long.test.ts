@@ -14,7 +14,7 @@ import { type Test, t } from "../../../tap.js";
 import { times } from "../../engines/batches/engines.js";
 
 const CALLERS = 16;
-const KINDS = ["plain", "named", "function", "ordered"] as const;
+const KINDS = ["plain", "named", "function", "ordered", "cancelled", "named function"] as const;
 
 /** Each write adds 1 to its own `mark`, so the data shows how often it has run. */
 type Entry = { mark: string; kind: (typeof KINDS)[number]; outcome: string; txn: string | undefined; step: number };
@@ -31,7 +31,10 @@ async function write(
   const operations: Operation[] = [{ op: "add", key: mark, delta: 1 }];
   if (kind === "ordered") operations.push({ op: "put", key: `last/${step % 3}`, value: step });
   const options = kind === "named" || (kind === "ordered" && step % 2 === 0) ? { ...how, id: `id-${step}` } : how;
-  const writing = kind === "function" ? app.transaction((t) => t.add(mark, 1), how) : app.transact(operations, options);
+  const signal = kind === "cancelled" ? AbortSignal.timeout(Math.floor(nextRandom() * 40)) : undefined;
+  const writing = kind.endsWith("function")
+    ? app.transaction((t) => t.add(mark, 1), kind === "function" ? how : { ...how, id: `id-${step}` })
+    : app.transact(operations, { ...options, signal });
   const { outcome, txn } = await writing.catch((error) => ({
     outcome: error.definite ? "aborted" : "unknown",
     txn: error.txn,
