@@ -11,6 +11,7 @@ import { readOf } from "../../encoding/results.js";
 import type { Capabilities, Engine } from "../../engines/engine.js";
 import { EngineFiles, type FilesOptions } from "../../engines/files/engine-files.js";
 import { withRecords } from "../../engines/idempotency.js";
+import { SharedReads } from "../../engines/shared-reads.js";
 import { EtcdClient } from "../../network/etcd/client.js";
 import { Coordinator } from "../../participants/coordinator.js";
 import { requireStores } from "../../participants/member.js";
@@ -113,7 +114,9 @@ export class EtcdEngine implements Engine {
     };
   }
 
-  async snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
+  readonly snapshot: Engine["snapshot"] = new SharedReads((query, options) => this.#read(query, options)).snapshot;
+
+  async #read(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
     this.#requireOpen();
     const asked = checkSnapshot(query);
     const { read, deadlineMs } = checkReadOptions(options);

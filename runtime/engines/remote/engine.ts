@@ -13,6 +13,7 @@ import { type CheckedTransaction, checkTransaction } from "../../validation/tran
 import { DelegatingEngine } from "../calls/engine.js";
 import { type Method, type Parts, partsFrom, rowOf } from "../calls/table.js";
 import type { ClusterEngine } from "../engine.js";
+import { SharedReads } from "../shared-reads.js";
 import { readAnswer, writeArguments, writeTransaction } from "./arguments.js";
 import { LinkCalls } from "./connection.js";
 import { dialPatiently, parseUrl } from "./dial.js";
@@ -65,6 +66,7 @@ function partsOver(calls: LinkCalls): Parts {
   const { changes, count } = parts.cluster;
   const cluster: Parts["cluster"] = {
     ...parts.cluster,
+    snapshot: new SharedReads(parts.cluster.snapshot).snapshot,
     changes: (query) => changesOf(calls, changes, query),
     count: (prefix, options) =>
       count(prefix, options).catch((error: unknown) => {
