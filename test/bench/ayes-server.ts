@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import type { Cluster } from "../../runtime/client.js";
 import { type Peer, VALUE } from "./peers.js";
 
 export type Server = Peer & { get(key: string): Promise<unknown> };
@@ -13,7 +14,7 @@ export type Server = Peer & { get(key: string): Promise<unknown> };
 export async function startAyes(
   checkout: string,
   flags: readonly string[],
-): Promise<Server & { isTracing(): Promise<boolean>; putApart: Peer["put"] }> {
+): Promise<Server & { isTracing(): Promise<boolean>; putApart: Peer["put"]; link: Cluster }> {
   const { bin, exports } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
   const data = mkdtempSync(join(tmpdir(), "ayes-bench-"));
   const words = [join(checkout, bin.ayes), "up", "--data", data, "--port", "0", "--quiet", ...flags];
@@ -30,6 +31,7 @@ export async function startAyes(
   const link = await connect();
   const idle: (typeof link)[] = [];
   return {
+    link,
     // Each caller has a connection of its own, so no writes share a batch.
     async putApart(key) {
       const own = idle.pop() ?? (await connect());

@@ -65,6 +65,7 @@ const USUAL: Record<string, () => Promise<Row[]>> = {
   sagas: () => sagaRows(ROUNDS),
 };
 const NAMED: typeof USUAL = {
+  calls: async () => (await import("./calls.js")).callRows(ROUNDS, FOR_MS, values.beside),
   "hot-key": () => hotKeyRows(ROUNDS, FOR_MS),
   sleeping: () => sleepingRows(ROUNDS),
   workers: () => workerRows(ROUNDS),

@@ -89,20 +89,23 @@ function callEtcd(session: ClientHttp2Session, method: string, ...fields: string
 }
 
 /** A primary and two replicas. `WAIT` blocks its connection, so each writing client has its own. The reads share one pipeline. */
-export async function startRedis(): Promise<Peer & Record<"get" | "putTogether", Peer["put"]>> {
+export async function startRedis(): Promise<Peer & Record<"get" | "putTogether" | "increment", Peer["put"]>> {
   const primary = await RedisServer.start();
   const servers = [primary, ...(await Promise.all([1, 2].map(() => RedisServer.start(primary))))];
   const reader = new RedisConnection(primary.port);
   const idle: RedisConnection[] = [];
-  const set = async (keys: readonly string[]) => {
+  const write = async (commands: readonly string[][]) => {
     const connection = idle.pop() ?? new RedisConnection(primary.port);
-    const replies = await Promise.all(connection.send(...keys.map((key) => ["SET", key, VALUE]), ["WAIT", "2", "0"]));
-    if (replies.join() !== `${"+OK,".repeat(keys.length)}:2`) throw new Error(`Redis answers ${replies}`);
+    const replies = await Promise.all(connection.send(...commands, ["WAIT", "2", "0"]));
+    if (replies.at(-1) !== ":2" || replies.some((reply) => reply.startsWith("-")))
+      throw new Error(`Redis answers ${replies}`);
     idle.push(connection);
   };
+  const set = (keys: readonly string[]) => write(keys.map((key) => ["SET", key, VALUE]));
   let batch: { keys: string[]; done: Promise<void> } | undefined;
   return {
     put: (key) => set([key]),
+    increment: (key) => write([["INCR", key]]),
     // The writes of one tick share a pipeline and one `WAIT`, as an application can arrange by hand.
     putTogether(key) {
       batch ??= {
