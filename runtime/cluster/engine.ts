@@ -6,7 +6,6 @@ import { DEFAULT_DEADLINE_MS, LIMITS } from "../api/limits.js";
 import type { Key, OutcomeAnswer, Result } from "../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../api/watches.js";
-import { isTraced } from "../diagnostics/tracing.js";
 import { lacksOnlyCoordinator, refuse, resultOfEarlier, underFreshId } from "../encoding/results.js";
 import { OWNER_FAULTS } from "../engines/calls/roles.js";
 import type { ClusterAdmin, ClusterEngine } from "../engines/engine.js";
@@ -54,8 +53,7 @@ export class EmbeddedEngine implements ClusterEngine {
       turns,
       count: (...args) => this.#count(...args),
       listKeys: (...args) => this.#inner.sharing.keys(...args),
-      // The span of a commit belongs to the trace of one caller.
-      maxBatchEntries: () => (this.#inner.takesBatches() && !isTraced() ? LIMITS.lightOperations : 0),
+      maxBatchEntries: () => (this.#inner.takesBatches() ? LIMITS.lightOperations : 0),
       outlookOf: async ({ why }) => (this.#staysDown(why.node ?? "") ? "stays-down" : undefined),
       commitDelayMs: pausesMs("3pc", parts.distance),
     };

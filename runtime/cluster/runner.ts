@@ -114,7 +114,7 @@ export class Runner {
     const txn = id ?? this.freshId(protocol);
     const send = (): Promise<Result> => {
       const isOwn = id === undefined || takeUnused(txn);
-      return this.#send(writeOf(stamped, shape, txn, isOwn, asksFor, deadline), asked.signal);
+      return this.#send(writeOf(stamped, shape, txn, isOwn, asksFor, deadline), asked);
     };
     const sent = await commitUnlessAborted(asked, () => txn, send);
     const result = id === undefined ? ofFreshId(sent) : sent;
@@ -132,14 +132,14 @@ export class Runner {
   }
 
   /** Commits, and counts the outcome for the metrics. A send goes on after its caller has cancelled it. */
-  async #send(write: Write, signal: AbortSignal | undefined): Promise<Result> {
+  async #send(write: Write, { signal, callers }: Runnable): Promise<Result> {
     const { shape, gate, spans, tally } = this.#options;
     const beganAt = performance.now();
     let result: Result;
     if (write.asksFor === "votes" || !isTraced()) result = await gate.commit(write, signal);
     else {
       const about = { protocol: write.protocol, replicas: shape.replicas, operations: write.operations.length };
-      result = await spans.during(write.txn, about, () => gate.commit(write, signal));
+      result = await spans.during(write.txn, about, callers, () => gate.commit(write, signal));
     }
     // No other coordinator can have run a new id.
     if (result.outcome === "aborted" && !write.hasNewId && (await this.#options.mayBeOverruled(result.why)))

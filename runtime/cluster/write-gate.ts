@@ -80,11 +80,11 @@ export class WriteGate implements RouterListener {
     });
   }
 
-  /** A batch does not wait for one of its keys, because its other writes would wait too. Its sender then sends them again. */
+  /** A batch does not wait for one of several keys, because its other writes would wait too. Its sender then sends them again. */
   #refusalOfBatch({ operations, hasNewId }: Write): Why | undefined {
     const { takesBatches, turns } = this.#options;
     if (!takesBatches()) return { code: "vetoed", detail: "the cluster takes no batches of writes at present" };
-    if (!hasNewId) return undefined;
+    if (!hasNewId || operations.length === 1) return undefined;
     const key =
       turns.disturbed({ operations, checks: [] }) ?? operations.find(({ key }) => this.#additions.has(key))?.key;
     return key === undefined ? undefined : { code: "conflict", ...shownSubject(key) };

@@ -36,6 +36,11 @@ export function isTraced(): boolean {
   return tracing() !== undefined;
 }
 
+/** The active context as a list of one, if the application has registered a tracer. */
+export function activeContexts(): object[] | undefined {
+  return isTraced() ? [api.context.active()] : undefined;
+}
+
 /** Runs `work` below the span that these headers name (`traceparent`). */
 export function onBehalfOf<T>(headers: Readonly<Record<string, unknown>>, work: () => T): T {
   if (!isTraced()) return work();

@@ -28,7 +28,7 @@ import type {
 import type { Transaction } from "../api/transactions.js";
 import { facadeOf, handled } from "../async/handled-promises.js";
 import { currentCall } from "../async/nesting.js";
-import { markedCollection } from "../encoding/hidden-keys.js";
+import { isRecordKey, markedCollection } from "../encoding/hidden-keys.js";
 import { shownKey, shownSubject } from "../encoding/user-keys.js";
 import { copyOf } from "../encoding/values.js";
 import { flawOf, isAbout } from "../engines/retries.js";
@@ -482,7 +482,7 @@ export class Attempt implements Transaction {
     try {
       const { wanted, snapshot } = await this.#lookAhead(batch);
       if (this.#isOver) throw isOver();
-      this.#replica = snapshot.replica;
+      if (wanted.scans.length > 0 || !wanted.keys.every(isRecordKey)) this.#replica = snapshot.replica;
       this.#reads.take(wanted, snapshot);
       for (const wish of batch) {
         for (const key of wish.keys) this.#reads.key(key);
@@ -502,7 +502,9 @@ export class Attempt implements Transaction {
     this.#expected = NOTHING;
     this.#reads.forgetAhead();
     const look = async (wanted: Wanted) => {
-      const query = { ...wanted, keys: wanted.keys.map(shownKey), held: this.#reads.checks(), expiries: true };
+      // The function never sees its idempotency record, so only the commit checks it. A read without checks can share a request.
+      const held = this.#reads.checks().filter((check) => !("key" in check && isRecordKey(check.key)));
+      const query = { ...wanted, keys: wanted.keys.map(shownKey), held, expiries: true };
       return { wanted, snapshot: await this.#look(query, this.#replica) };
     };
     if (expected.keys.length + expected.scans.length === 0) return look(together(batch));

@@ -53,9 +53,10 @@ export class AttemptCommit {
     const { operations, options } = this;
     const branches = all?.isUsed ? all : undefined;
     const commitAlone = () => this.#commitAlone(folders);
-    const { commitInBranch }: JobCapabilities = engine.capabilities;
-    const { rows: jobs } = this.#attempt.jobDraft;
-    if (commitInBranch && all && (branches || jobs.length > 0)) {
+    const { commitInBranch, hasJobTables }: JobCapabilities = engine.capabilities;
+    const { rows: jobs, hasOnlyPlainSends } = this.#attempt.jobDraft;
+    const isPlainWrite = jobs.length === 0 || (hasOnlyPlainSends && operations.length > 0 && hasJobTables?.());
+    if (commitInBranch && all && (branches || !isPlainWrite)) {
       return await commitInBranch(all, operations, options.checks, jobs);
     }
     if (!branches) return await (folders ? commitWithFolders(folders, commitAlone) : commitAlone());
@@ -75,10 +76,13 @@ export class AttemptCommit {
 
   async #commitAlone(folders: FolderPart | undefined): Promise<Ended> {
     if (!folders && this.#attempt.onlyReads) return { outcome: "committed" };
-    const { writer, turns, deadline, settings } = this.#shared;
+    const { writer, turns, deadline, settings, batchSize } = this.#shared;
+    const { rows, hasOnlyPlainSends } = this.#attempt.jobDraft;
     const write: Write = checkTransaction(this.operations, { ...this.options, signal: settings.signal });
     write.deadline = new Deadline(settings.deadlineMs, performance, deadline.restMs);
     write.ofFunction = { turns, hasRead: (why) => this.#hasRead(why), commit: folders?.send };
+    if (batchSize) write.batchSize = batchSize;
+    if (hasOnlyPlainSends) write.sends = rows;
     const result = await writer.write(write);
     if (result.outcome === "committed") this.#passTurn(result);
     return result;

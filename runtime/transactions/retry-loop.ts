@@ -48,7 +48,7 @@ export const DEFAULT_FUNCTION_MS = 10_000;
 
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
-  parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally" | "nested">,
+  parts: FunctionParts,
   work: TransactionFunction<T>,
   options?: FunctionOptions,
   key?: Key,
@@ -98,14 +98,19 @@ export async function runFunction<T>(
   return last.result;
 }
 
-/** What all attempts of a function share. */
-export type Shared = {
+export type FunctionParts = {
   engine: Engine;
   writer: Writer;
   jobs: JobSink;
   nested: NestedCollections;
   /** Counts the attempts, unless the engine does. */
   tally: Tally | undefined;
+  /** The number of updates for which the function stands. */
+  batchSize?: number;
+};
+
+/** What all attempts of a function share. */
+export type Shared = FunctionParts & {
   settings: Settings;
   deadline: FunctionDeadline;
   /** How much longer the function may wait for a turn or a retry. */

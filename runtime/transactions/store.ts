@@ -72,8 +72,9 @@ import { OpenCalls } from "./open-calls.js";
 import { enclosingAttempt } from "./outer-calls.js";
 import { JobQueue, type StoreQueue } from "./queue.js";
 import { ReadMethods } from "./read-methods.js";
-import { DEFAULT_FUNCTION_MS, runFunction, type Shared } from "./retry-loop.js";
+import { DEFAULT_FUNCTION_MS, type FunctionParts, runFunction } from "./retry-loop.js";
 import { send } from "./sends.js";
+import { SharedUpdates } from "./shared-updates.js";
 import { StoreUploads } from "./uploads.js";
 import { Watcher } from "./watch.js";
 import { putUpdated } from "./write-set.js";
@@ -107,7 +108,8 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   readonly #answers = new Answers();
   /** A cluster counts its transactions itself. */
   readonly #metrics: EngineMetrics | undefined;
-  readonly #parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally" | "nested">;
+  readonly #parts: FunctionParts;
+  readonly #updates: SharedUpdates;
   readonly #nested: NestedCollections = new NestedCollections(this);
   readonly #clearing: Clearing = {
     run: (work, how) => this.transaction(work, how),
@@ -154,6 +156,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     this.writer = new Writer(engine, { ...writing, tally });
     this.files = new ClusterFiles(this, this.writer);
     this.#parts = { engine, writer: this.writer, jobs: this.jobs, tally, nested: this.#nested };
+    this.#updates = new SharedUpdates(this.#parts);
   }
 
   async metrics(): Promise<string> {
@@ -309,7 +312,9 @@ export class EngineStore extends ReadMethods implements ReturningStore {
       putUpdated(t, key, changed, ttlMs);
       return changed as New;
     };
-    return this.#update(key, work, given);
+    const runAlone = (options: typeof given): Promise<FunctionResult<New>> => this.#update(key, work, options);
+    if (!this.writer.formsBatches) return runAlone(given);
+    return this.#updates.run({ key, change, options: given, runAlone }) as Promise<FunctionResult<New>>;
   }
 
   readonly #update: CollectionWrites["update"] = (key, work, given) => {

@@ -78,6 +78,8 @@ export type CheckedTransaction = Omit<CheckedOptions, "deadlineMs"> & {
   decider?: string;
   /** The number of independent writes that this transaction combines. Such a batch aborts instead of waiting for a key. */
   batchSize?: number;
+  /** The OpenTelemetry contexts of the calls that have waited for a batch, if a tracer is registered. */
+  callers?: readonly object[] | undefined;
   /** Gets the result for a batch's cancelled writes. The engine then goes on to the real result, which its other writes need. */
   onCancel?: (unknown: Result) => void;
 };

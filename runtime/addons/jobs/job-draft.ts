@@ -51,6 +51,7 @@ export class JobDraft {
   /** The withdrawals whose check has not ended. */
   #unchecked = 0;
   #written = 0;
+  #plainSends = 0;
   readonly #validations: Promise<unknown>[] = [];
   /** The jobs of `t.send()` that can be duplicates. */
   readonly #named: NewJob[] = [];
@@ -75,6 +76,11 @@ export class JobDraft {
     return this.#changes.length === this.#undone.size;
   }
 
+  /** Whether there are changes, and each is a `t.send()` without an id or a group. Such a job depends on no other job. */
+  get hasOnlyPlainSends(): boolean {
+    return this.#plainSends > 0 && this.#plainSends === this.#changes.length;
+  }
+
   /** The changes that the engine must commit as rows. */
   get rows(): readonly JobChange[] {
     return this.#rows;
@@ -91,6 +97,7 @@ export class JobDraft {
     this.addUndoable(change);
     if (validation) this.#validations.push(validation);
     if (job.isNamed) this.#named.push(job);
+    else if (job.group === undefined) this.#plainSends += 1;
     const span = startSend(job);
     if (span) this.onEnd((ended) => span.endSend(this.#undone.has(change) ? { thrown: new Error(UNDONE) } : ended));
     return job.id;

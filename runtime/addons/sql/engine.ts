@@ -87,6 +87,7 @@ export class SqlEngine implements Engine {
         files.commit(checkTransaction(operations, { checks }), (checked) =>
           keys.commitWith(branches, checked, changes),
         ),
+      hasJobTables: () => jobs.home !== undefined,
       jobStore: (access, outages) => new TableJobStore(jobs, access, outages),
       // Opening does not wait for a slow database, so the tables may not have been found yet.
       hasTables: async () => (homes.found ?? (await homes.findExisting())) !== undefined,

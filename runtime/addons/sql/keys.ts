@@ -30,6 +30,7 @@ import { compact } from "../../support/defined-properties.js";
 import type { CheckedChanges } from "../../validation/watches.js";
 import type { KeyTables } from "../databases/adapter.js";
 import { CHANGES_TABLE } from "../databases/key-tables.js";
+import type { WithSends } from "../jobs/capabilities.js";
 import type { JobChange } from "../jobs/job-store.js";
 import { type RowsPart, rowsOf } from "../jobs/tables/changes.js";
 import { jobEntries } from "../jobs/tables/export.js";
@@ -56,8 +57,6 @@ const COPY_MS = 24 * 60 * 60 * 1000;
 type Home = KeyHome & { reader: KeyReader; writer: KeyWriter; changes: KeyChanges; maintenance: KeyMaintenance };
 /** `committed` must be called after the commit. It returns the position of the change, if that is known. */
 type KeyCommit = KeysInBranch & { committed(): string | undefined };
-/** Prepares the job changes of a commit in its branch. */
-type JobsIn = (branch: KeyBranch) => Promise<RowsPart> | RowsPart;
 type Seen = Found & { moment: Moment; scope: string; store: string };
 
 export class SqlKeys {
@@ -166,7 +165,8 @@ export class SqlKeys {
     );
   }
 
-  async #transact({ id, deadline, ...checked }: FileTransaction, named: { txn: string }): Promise<Result> {
+  async #transact(transaction: FileTransaction & WithSends, named: { txn: string }): Promise<Result> {
+    const { id, deadline, sends = [], ...checked } = transaction;
     const earlier = id === undefined ? undefined : await this.#earlierUnnamed(id, checked, deadline.deadlineMs);
     if (earlier) return earlier;
     const once = id === undefined ? undefined : onceOf(id, checked);
@@ -174,7 +174,7 @@ export class SqlKeys {
       const own = this.#coordinator.newTxn();
       const txn = id ?? own;
       named.txn = txn;
-      const keys = await this.#keysOf({ txn, ...checked, ...once });
+      const keys = await this.#keysOf({ txn, ...checked, ...once }, sends);
       const result = await this.#commit(own, keys, () => deadline.leftMs, id, checked);
       if (result.outcome === "committed") return { ...result, txn };
       if (result.outcome === "aborted" && result.why.code === "repeated") return { outcome: "committed", txn };
@@ -214,14 +214,9 @@ export class SqlKeys {
     } catch (error) {
       return { outcome: "aborted", txn, why: this.#whyNotReady(error) };
     }
-    const found = this.#keysOf(
-      { txn, ...part },
-      hasJobs ? (branch) => rowsOf(jobs, branch, changes, hasKeys) : undefined,
-    );
+    const found = this.#keysOf({ txn, ...part }, changes);
     const keys = "then" in found ? await found : found;
-    const result = await commitDecidedByDatabase(branches, keys);
-    if (hasJobs && result.outcome === "committed") for (const listener of jobs.commitListeners) listener(changes);
-    return withPosition(result, keys);
+    return withPosition(await commitDecidedByDatabase(branches, keys), keys);
   }
 
   /** Throws an error that a retry cannot help with. */
@@ -231,10 +226,9 @@ export class SqlKeys {
     return why;
   }
 
-  #keysOf(part: KeyPart, jobsIn?: JobsIn): KeyCommit | Promise<KeyCommit> {
-    return this.#found
-      ? commitIn(this.#found, part, jobsIn)
-      : this.#during(async (home) => commitIn(home, part, jobsIn));
+  #keysOf(part: KeyPart, changes: readonly JobChange[]): KeyCommit | Promise<KeyCommit> {
+    const inHome = (home: Home): KeyCommit => commitIn(home, part, this.#jobs, changes);
+    return this.#found ? inHome(this.#found) : this.#during(async (home) => inHome(home));
   }
 
   async changes(query: CheckedChanges): Promise<ChangesPage> {
@@ -374,7 +368,13 @@ function backoffAfter({ outcome, why }: Exclude<Result, { outcome: "committed" }
   return outcome === "aborted" && reasonOf(why) === "standby" ? STANDBY_MS : Number.POSITIVE_INFINITY;
 }
 
-function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart, jobsIn?: JobsIn): KeyCommit {
+function commitIn(
+  { member, writer, changes, maintenance }: Home,
+  part: KeyPart,
+  jobs: JobDatabase,
+  jobChanges: readonly JobChange[],
+): KeyCommit {
+  const [hasKeys, hasJobs] = [part.operations.length + part.checks.length > 0, jobChanges.length > 0];
   let numbered: number | undefined;
   const enter = (branch: KeyBranch, rows?: RowsPart) =>
     writer.enter(branch, rows ? { ...part, rows } : part, (number) => {
@@ -383,10 +383,11 @@ function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart,
   return {
     store: member.name,
     write: (branch) => {
-      const rows = jobsIn?.(branch);
+      const rows = hasJobs ? rowsOf(jobs, branch, jobChanges, hasKeys) : undefined;
       return rows && "then" in rows ? rows.then((found) => enter(branch, found)) : enter(branch, rows);
     },
     committed: () => {
+      if (hasJobs) jobs.commitListeners.forEach((listener) => void listener(jobChanges));
       if (part.operations.some(({ key }) => mayBeWatched(key))) changes.news.note();
       for (const operation of part.operations) {
         const { ttlMs, expiresAt } = lifetimeOf(operation);

@@ -15,13 +15,21 @@ export class Spans {
   /** The span of each transaction, under which its phases stand. */
   readonly #open = new Map<TxnId, Context>();
 
-  /** Records one span for the transaction, below that of the caller. */
-  during(txn: TxnId, about: About, run: () => Promise<Result>): Promise<Result> {
+  /**
+   * Records one span for the transaction, below that of the caller. A batch belongs to no trace of its callers, so each of them gets a span
+   * that links to the span of the batch.
+   */
+  during(
+    txn: TxnId,
+    about: About,
+    callers: readonly object[] | undefined,
+    run: () => Promise<Result>,
+  ): Promise<Result> {
     const api = tracing();
-    return api ? this.#trace(api, txn, about, run) : run();
+    return api ? this.#trace(api, txn, about, (callers as Context[]) ?? [api.context.active()], run) : run();
   }
 
-  async #trace(api: Api, txn: TxnId, about: About, run: () => Promise<Result>): Promise<Result> {
+  async #trace(api: Api, txn: TxnId, about: About, callers: Context[], run: () => Promise<Result>): Promise<Result> {
     const { protocol, replicas, operations } = about;
     const attributes = {
       "ayes.transaction.id": txn,
@@ -29,11 +37,13 @@ export class Spans {
       "ayes.transaction.operations": operations,
       "ayes.replicas": [...replicas],
     };
-    const span = startSpan("ayes.transaction", { attributes });
-    if (!span.isRecording()) return run();
-    this.#keep(txn, api.trace.setSpan(api.context.active(), span));
+    const only = callers.length === 1 ? callers[0] : undefined;
+    const span = startSpan(only ? "ayes.transaction" : "ayes.batch", { attributes }, only ?? api.ROOT_CONTEXT);
+    const links = [{ context: span.spanContext() }];
+    const ofCallers = only ? [] : callers.map((caller) => startSpan("ayes.transaction", { attributes, links }, caller));
+    if (span.isRecording()) this.#keep(txn, api.trace.setSpan(only ?? api.ROOT_CONTEXT, span));
     const result = await run();
-    end(span, result, api);
+    for (const one of [span, ...ofCallers]) end(one, result, api);
     return result;
   }
 

@@ -3,7 +3,7 @@
  * so its writes can be sent again, and only a write that was sent alone can fail for a reason of its own.
  */
 
-import { isOwnKey } from "../../../actors/data/key-order.js";
+import { isHiddenKey, isOwnKey } from "../../../actors/data/key-order.js";
 import { ERRORS } from "../../api/error-codes.js";
 import { asAyesError, type Why } from "../../api/errors.js";
 import type { Result } from "../../api/operations.js";
@@ -11,6 +11,7 @@ import { Admission } from "../../async/admission.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import type { Deadline } from "../../async/deadline.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
+import { activeContexts } from "../../diagnostics/tracing.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { coreKey } from "../../encoding/user-keys.js";
 import { BATCH_ABORTED, idInBatch } from "../../engines/batches/unknown-batches.js";
@@ -57,16 +58,19 @@ export type Batch = {
   cancel?: () => Promise<Result>;
 };
 
-/** Whether the options and the content of a write allow a batch. Files, ranges and jobs stay out of batches. */
+/** Whether the options and the content of a write allow a batch. Files, ranges and the work of the job store stay out of batches. */
 export function isBatchable(write: Write): boolean {
-  const { operations, checks, id, protocol, retry, ofFunction } = write;
-  if ((id ?? protocol ?? ofFunction?.commit) !== undefined || retry === false) return false;
-  if (operations.length === 0 || operations.length + checks.length > MAX_WRITE_ENTRIES) return false;
+  const { operations, checks, id, protocol, batchSize, retry, ofFunction, sends } = write;
+  if ((id ?? protocol ?? batchSize ?? ofFunction?.commit) !== undefined || retry === false) return false;
+  if (operations.length === 0 || entriesOf(write) > MAX_WRITE_ENTRIES) return false;
+  const isShareable = (entry: { key: string } | { range: unknown }): boolean =>
+    "key" in entry &&
+    (!isOwnKey(entry.key) || (sends ? isHiddenKey(entry.key) : entry.key.startsWith(FUNCTION_RECORDS)));
   return operations.every(isShareable) && checks.every(isShareable) && sizeOf(write) <= MAX_SIZE / 4;
 }
 
-function isShareable(entry: { key: string } | { range: unknown }): boolean {
-  return "key" in entry && (!isOwnKey(entry.key) || entry.key.startsWith(FUNCTION_RECORDS));
+function entriesOf({ operations, checks, sends }: Write): number {
+  return operations.length + checks.length + (sends?.length ?? 0);
 }
 
 export class Batches {
@@ -113,7 +117,7 @@ export class Batches {
     const isHurried = write.deadline.deadlineMs < (minBatchDeadlineMs?.() ?? MIN_DEADLINE_MS);
     if (isSuspended || isHurried || write.signal?.aborted) return undefined;
     if (keys.some((key) => this.#hot.isOutOfBatches(key))) return undefined;
-    const [entries, size] = [write.operations.length + write.checks.length, sizeOf(write)];
+    const [entries, size] = [entriesOf(write), sizeOf(write)];
     let batch = this.#open.get(write.sender);
     // The queue lets additions to one key pass together.
     if (batch && written.some((key) => this.#holders.get(key) === batch)) return undefined;
@@ -128,6 +132,7 @@ export class Batches {
     batch.entriesLeft -= entries;
     batch.sizeLeft -= size;
     if (write.deadline.endsAt < batch.deadline.endsAt) batch.deadline = write.deadline;
+    write.callers = activeContexts();
     batch.writes.push(write);
     batch.keys.push(...keys);
     for (const key of keys) this.#holders.set(key, batch);
@@ -190,7 +195,17 @@ function combined(batch: Batch): Write {
     operations.push(...write.operations);
     checks.push(...write.checks);
   }
-  const whole = { operations, checks, id: undefined, protocol: undefined, deadline, batchSize: writes.length, sender };
+  const whole: Write = {
+    operations,
+    checks,
+    id: undefined,
+    protocol: undefined,
+    deadline,
+    batchSize: writes.length,
+    sender,
+  };
+  if (writes.some(({ sends }) => sends)) whole.sends = writes.flatMap(({ sends }) => sends ?? []);
+  if (writes.some(({ callers }) => callers)) whole.callers = writes.flatMap(({ callers }) => callers ?? []);
   if (!writes.some(({ signal }) => signal)) return whole;
   const [controller, cancelled] = [new AbortController(), deferred<Result>()];
   batch.cancel = () => {

@@ -1,6 +1,7 @@
 /** A write between its public call and the engine: the checked transaction, and what Ayes knows about its caller. */
 
 import { setImmediate } from "node:timers/promises";
+import type { WithSends } from "../../addons/jobs/capabilities.js";
 import type { Why } from "../../api/errors.js";
 import type { Result } from "../../api/operations.js";
 import { newId } from "../../encoding/ids.js";
@@ -20,7 +21,8 @@ export type Origin = {
 };
 
 export type Write = CheckedTransaction &
-  Origin & {
+  Origin &
+  WithSends & {
     /** How many of the checks Ayes has added, as `files.delete` does. They do not make the write conditional. */
     ownChecks?: number;
     ofFunction?: FunctionCommit;
@@ -35,9 +37,10 @@ export type FunctionCommit = {
   commit: Engine["commit"] | undefined;
 };
 
-/** The characters of its keys and values. */
-export function sizeOf({ operations, checks }: Write): number {
+/** The characters of its keys, values and jobs. */
+export function sizeOf({ operations, checks, sends }: Write): number {
   let size = 0;
+  if (sends) for (const change of sends) size += change.kind === "send" ? change.job.data.length : 0;
   for (const entry of checks.length === 0 ? operations : [...operations, ...checks])
     size += ("key" in entry ? entry.key.length : 0) + ("value" in entry ? entry.value.length : 0);
   return size;

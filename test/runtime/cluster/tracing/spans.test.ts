@@ -47,6 +47,27 @@ t.test("spans", async (t) => {
     t.match(phases, [{ name: "ayes.vote", parent: span?.spanId, attributes: { "ayes.node": "client" } }]);
   });
 
+  await t.test("each write of a batch has a span in its caller's trace, which links to the batch", async (t) => {
+    const callers = ["x", "y", "z"].map((key) => ({ key, span: trace.getTracer("test").startSpan("caller") }));
+    const [first] = await Promise.all(
+      callers.map(({ key, span }) => context.with(trace.setSpan(context.active(), span), () => cluster.put(key, 1))),
+    );
+    const [batch, others] = await spansOf(first?.txn ?? "", 4);
+    t.match(batch, { name: "ayes.batch", parent: undefined });
+    t.same(
+      others.map(({ name, parent, links, attributes }) => [
+        name,
+        parent,
+        links,
+        attributes["ayes.transaction.outcome"],
+      ]),
+      [
+        ...callers.map(({ span }) => ["ayes.transaction", span.spanContext().spanId, [batch?.spanId], "committed"]),
+        ["ayes.vote", batch?.spanId, [], undefined],
+      ],
+    );
+  });
+
   await t.test("an abort says why, and is no failure", async (t) => {
     t.match(await cluster.put("a", 2, { id: "two", checks: [{ key: "a", is: "absent" }] }), { outcome: "aborted" });
     const [span] = await spansOf("two", 1);

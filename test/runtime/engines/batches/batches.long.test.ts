@@ -187,6 +187,27 @@ CASES["the metrics count each call"] = async (t, app) => {
   t.same([after.committed - before.committed, after.aborted - before.aborted], [29, 1]);
 };
 
+CASES["functions that send a job share a transaction, and one that fails sends none"] = async (t, app) => {
+  const queue = app.queue<number>("mails");
+  await queue.send(-1);
+  const order = (index: number) =>
+    app.transaction((t) => {
+      t.put(`order/${index}`, index);
+      t.send(queue, index);
+      if (index === 13) t.check({ key: "order/none", is: "exists" });
+    });
+  await sleep(SUSPENSION_MS);
+  const results = await Promise.all(times(8, order));
+  t.same([outcomesOf(results), transactionsOf(results)], [["committed"], 1]);
+  t.same(outcomesOf(await Promise.all([12, 13, 14].map(order))), ["committed", "aborted"]);
+  const mailed: number[] = [];
+  await queue.drain(({ data }) => void mailed.push(data));
+  t.same(
+    mailed.toSorted((one, other) => one - other),
+    [-1, 0, 1, 2, 3, 4, 5, 6, 7, 12, 14],
+  );
+};
+
 onEveryEngine("batches", async (t, app) => {
   for (const [name, run] of Object.entries(CASES)) await t.test(name, (t) => run(t, app));
 });

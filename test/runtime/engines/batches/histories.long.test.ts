@@ -1,4 +1,4 @@
-/** Batches of plain writes and of transaction functions are strictly serializable, also while nodes are killed. */
+/** Batches of writes and of transaction functions, also with signals and ids, are strictly serializable, also while nodes are killed. */
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -29,18 +29,21 @@ async function judge(t: Test, apps: ReturningStore[], faults: Promise<unknown> =
     const [read, written] = [anyKey(), anyKey()];
     if (value % 2 === 0) {
       recorder.invoke(client, { f: "put", key: written, value });
-      return app.put(written, value);
+      return app.put(written, value, value % 4 === 0 ? { signal: new AbortController().signal } : {});
     }
     const steps = (seen: Value): Micro[] => [
       ["r", read, seen],
       ["w", written, value],
     ];
     recorder.invoke(client, { f: "txn", value: steps(null) });
-    return app.transaction(async (t) => {
-      const { value: seen = null } = await t.get(read);
-      t.put(written, value);
-      return steps(seen);
-    });
+    return app.transaction(
+      async (t) => {
+        const { value: seen = null } = await t.get(read);
+        t.put(written, value);
+        return steps(seen);
+      },
+      value % 4 === 1 ? { id: `function-${value}` } : {},
+    );
   };
   const work = async (index: number) => {
     const inTime = timeLimit("writes have shared batches");

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { poll } from "../../../../cli/terminal/polling.js";
-import { type Operation, postgres, type ReturningStore } from "../../../../runtime/client.js";
+import { type FunctionResult, type Operation, postgres, type ReturningStore } from "../../../../runtime/client.js";
 import { killHard } from "../../../crash/kill-hard.js";
 import { connect, GENEROUS, join, open, serve } from "../../../fixture.js";
 import { timeLimit } from "../../../limits.js";
@@ -11,7 +11,7 @@ import { nextRandom } from "../../../random.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";
-import { times } from "../../engines/batches/engines.js";
+import { times, transactionsOf } from "../../engines/batches/engines.js";
 
 const CALLERS = 16;
 const KINDS = ["plain", "named", "function", "ordered", "cancelled", "named function"] as const;
@@ -50,6 +50,14 @@ async function judge(t: Test, app: ReturningStore, reader: ReturningStore, strik
   const callers = times(CALLERS, async () => {
     while (!isCalm && inTime()) ledger.push(await write(app, pick(KINDS), steps++, { deadlineMs: pick([1000, 5000]) }));
   });
+  const counted: FunctionResult<number>[] = [];
+  const count = async () => {
+    const counting = app.update<number>("counter", (before = 0) => before + 1, { deadlineMs: 5000 });
+    counted.push(await counting.catch((error) => ({ outcome: error.definite ? "aborted" : "unknown" }) as never));
+  };
+  const counters = times(8, async () => {
+    while (!isCalm && inTime()) await count();
+  });
   for (const strike of strikes) {
     const count = ledger.length;
     await poll(
@@ -59,7 +67,7 @@ async function judge(t: Test, app: ReturningStore, reader: ReturningStore, strik
     await strike();
   }
   isCalm = true;
-  await Promise.all(callers);
+  await Promise.all([...callers, ...counters]);
   await poll(
     () => write(app, "plain", steps++, GENEROUS).then((entry) => ledger[ledger.push(entry) - 1]),
     (entry) => entry?.outcome === "committed",
@@ -88,6 +96,18 @@ async function judge(t: Test, app: ReturningStore, reader: ReturningStore, strik
   }
   const commits = ledger.filter(({ outcome }) => outcome === "committed");
   t.ok(new Set(commits.map(({ txn }) => txn)).size < commits.length - 200, "writes have shared commits");
+  judgeCounter(t, counted, Number(data.get("counter")?.value));
+}
+
+function judgeCounter(t: Test, results: FunctionResult<number>[], stored: number) {
+  const commits = results.filter((result) => result.outcome === "committed");
+  const unknown = results.filter(({ outcome }) => outcome === "unknown").length;
+  t.ok(
+    stored >= commits.length && stored <= commits.length + unknown,
+    `${commits.length} updates have counted to ${stored}`,
+  );
+  t.equal(new Set(commits.map(({ value }) => value)).size, commits.length, "no two updates have got the same number");
+  t.ok(transactionsOf(commits) < commits.length, "updates have shared commits");
 }
 
 /** The requests of this moment are carried out, and their responses are lost. */
