@@ -10,21 +10,21 @@ const CONCURRENCY = 4;
 
 /** `partOf` selects a caller's part of the result, by the range of its keys among the keys of the run. */
 type Batching<T> = { maxKeys: number; partOf(result: T, start: number, end: number): T };
-type Waiting<T> = { keys: readonly string[]; resolve(result: T): void; reject(error: unknown): void };
+type Waiting<T, Key> = { keys: readonly Key[]; resolve(result: T): void; reject(error: unknown): void };
 
-export class SharedRuns<T> {
-  readonly #read: (keys: readonly string[]) => Promise<T>;
+export class SharedRuns<T, Key = string> {
+  readonly #read: (keys: readonly Key[]) => Promise<T>;
   readonly #batching: Batching<T> | undefined;
-  readonly #waiting: Waiting<T>[] = [];
+  readonly #waiting: Waiting<T, Key>[] = [];
   #running = 0;
 
   /** `read` gets the keys of all callers that share the run. Without `batching`, each caller gets the whole result. */
-  constructor(read: (keys: readonly string[]) => Promise<T>, batching?: Batching<T>) {
+  constructor(read: (keys: readonly Key[]) => Promise<T>, batching?: Batching<T>) {
     this.#read = read;
     this.#batching = batching;
   }
 
-  run(keys: readonly string[] = []): Promise<T> {
+  run(keys: readonly Key[] = []): Promise<T> {
     return new Promise((resolve, reject) => {
       // Calls that are made together also share a run.
       if (this.#waiting.push({ keys, resolve, reject }) === 1) queueMicrotask(() => this.#start());
@@ -47,7 +47,7 @@ export class SharedRuns<T> {
     }
   }
 
-  async #answer(callers: readonly Waiting<T>[]): Promise<void> {
+  async #answer(callers: readonly Waiting<T, Key>[]): Promise<void> {
     const lastLeftOut = this.#waiting.at(-1);
     try {
       const result = await this.#read(callers.flatMap(({ keys }) => keys));

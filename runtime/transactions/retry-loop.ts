@@ -107,6 +107,8 @@ export type FunctionParts = {
   tally: Tally | undefined;
   /** The number of updates for which the function stands. */
   batchSize?: number;
+  /** See `FunctionCommit`. */
+  hasTurn?: boolean;
 };
 
 /** What all attempts of a function share. */

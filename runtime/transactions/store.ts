@@ -269,8 +269,8 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     if (!existed) return this.#transact([{ op: "del", key }], options, origin).catch(throwAsArgument);
     const checked = checkKey(key);
     const how = { ...options, deadlineMs: options.deadlineMs ?? DEFAULT_FUNCTION_MS };
-    return this.writer.inOrder(checked, how, (deadlineMs) =>
-      this.#delSeen(checked, { ...options, deadlineMs }, origin?.header),
+    return this.writer.inOrder(checked, how, (deadlineMs, hasTurn) =>
+      this.#delSeen(checked, { ...options, deadlineMs }, origin?.header, hasTurn),
     );
   }
 
@@ -278,6 +278,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     key: string,
     { checks = [], retry, ...options }: TransactOptions,
     header: HeaderKey | undefined,
+    hasTurn: boolean,
   ): Promise<Result> {
     const work = (t: Transaction) => {
       for (const check of checks) t.check(check);
@@ -286,7 +287,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     // The checks are left out, because a retry may build them from a new read. The first result is true of this key all the same.
     const call = (): FunctionCall => ({ deletion: fingerprint([{ op: "del", key }], []) });
     const how = { ...options, ...(retry === false && { maxAttempts: 1 }) };
-    const ended = await this.#once(work, how, call, header);
+    const ended = await this.#once(work, how, call, header, { ...this.#parts, hasTurn });
     const { attempts: _, txn = newId(), ...result } = ended;
     if (result.outcome !== "committed") return { ...result, txn };
     const { value: existed, ...committed } = result;
@@ -400,9 +401,10 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     options: FunctionOptions | undefined,
     call: () => FunctionCall,
     header?: HeaderKey,
+    parts: FunctionParts = this.#parts,
   ): Promise<FunctionResult<T>> {
     const run = (guarded: TransactionFunction<T>, how?: FunctionOptions): Promise<FunctionResult<T>> =>
-      this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), guarded, how, call, header !== undefined);
+      this.#answers.run((once, rest) => runFunction(parts, once, rest), guarded, how, call, header !== undefined);
     return header ? this.writer.keyed.transaction(header, work, options ?? {}, run) : run(work, options);
   }
 }

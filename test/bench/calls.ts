@@ -3,11 +3,9 @@
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { context, trace } from "@opentelemetry/api";
-import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-import { TracerProvider } from "@opentelemetry/sdk-trace";
 import { Pool } from "pg";
 import type * as Client from "../../runtime/client.js";
+import { whileTraced } from "../runtime/cluster/tracing/span-keeper.js";
 import { PostgresServer } from "../servers/postgres-server.js";
 import { type Row, ratio } from "./applications.js";
 import { startAyes } from "./ayes-server.js";
@@ -94,17 +92,12 @@ async function rowsOf(name: string, plan: Plan, beside?: string): Promise<Row[]>
   return rows.map((row) => ({ ...row, bound: "" }));
 }
 
-/** The tracer records every span, and exports none. */
 async function tracedRates(put: Work, plan: Plan): Promise<[number, number]> {
   const [traced, plain]: [number[], number[]] = [[], []];
   const rate = async () => (await inTurn({ put }, { ...plan, rounds: 1 })).put.rate;
   for (let round = 0; round < plan.rounds; round += 1) {
     plain.push(await rate());
-    trace.setGlobalTracerProvider(new TracerProvider());
-    context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
-    traced.push(await rate());
-    trace.disable();
-    context.disable();
+    traced.push(await whileTraced(rate));
   }
   return [median(traced), median(plain)];
 }

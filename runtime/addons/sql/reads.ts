@@ -41,7 +41,7 @@ const [TAKEN, IS_BEHIND, VALUE, VERSION] = [-4, -3, -2, -1];
 
 /** Whether this read can share its statement with others. */
 export function mayShare({ keys, ranges, checks }: Question): boolean {
-  return keys.length <= FEW && ranges.length + checks.length === 0;
+  return keys.length + checks.length <= FEW && ranges.length + rangesIn(checks).length === 0;
 }
 
 export function readsFiles({ keys, ranges }: Question): boolean {
@@ -53,7 +53,7 @@ export class KeyReader {
   readonly #elsewhere: Ask;
   readonly #order: CommitOrder;
   /** A statement for many keys takes a database little longer than a statement for a single key. */
-  readonly #shared = new SharedRuns((keys) => this.#read({ keys, ranges: [], checks: [] }), {
+  readonly #shared = new SharedRuns((wanted: readonly (Key | Check)[]) => this.#readForMany(wanted), {
     maxKeys: FEW,
     partOf: (seen, start, end) => ({ ...seen, values: seen.values.slice(start, end) }),
   });
@@ -66,8 +66,22 @@ export class KeyReader {
   }
 
   /** With `branch`, over a connection that has a transaction already: there may be no other one. */
-  read(question: Question, branch?: Ask): Promise<Seen> {
-    return !branch && mayShare(question) ? this.#shared.run(question.keys) : this.#read(question, branch);
+  async read(question: Question, branch?: Ask): Promise<Seen> {
+    if (branch || !mayShare(question)) return await this.#read(question, branch);
+    const { keys, checks } = question;
+    const { flaw, values, pages, moment } = await this.#shared.run([...keys, ...checks]);
+    // The check that has failed may be that of another read.
+    return flaw && checks.length > 0 ? this.#read(question) : { values: values.slice(0, keys.length), pages, moment };
+  }
+
+  /** The result has a value for each key, and a gap for each check. */
+  async #readForMany(wanted: readonly (Key | Check)[]): Promise<Seen> {
+    const [keys, checks] = [
+      wanted.filter((one) => typeof one === "string"),
+      wanted.filter((one) => typeof one !== "string"),
+    ];
+    const seen = await this.#read({ keys, ranges: [], checks });
+    return { ...seen, values: wanted.map((one) => (typeof one === "string" ? seen.values.shift() : undefined)) };
   }
 
   async #read(question: Question, branch?: Ask): Promise<Seen> {

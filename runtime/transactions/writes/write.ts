@@ -31,6 +31,8 @@ export type Write = CheckedTransaction &
 /** What the commit of a transaction function adds to a write. */
 export type FunctionCommit = {
   turns: TurnTaking;
+  /** Whether `inOrder` holds the first place at its key for it. */
+  hasTurn: boolean | undefined;
   /** Whether a conflict concerns something that the function has read. The function itself must then be retried. */
   hasRead(why: Why): boolean;
   /** Replaces the engine's `commit` if attached folders have prepared, which fixes the id of the transaction. */

@@ -89,7 +89,7 @@ export class Writer {
       const turn = isOrdered ? this.#queue.turnOf(queued, write) : undefined;
       const why = turn instanceof Promise ? await turn : turn;
       if (why) return refused(write, why);
-      const isBehind = !isOrdered && queued.place.turn !== undefined;
+      const isBehind = !isOrdered && queued.place.turn !== undefined && !write.ofFunction?.hasTurn;
       const waiting = this.#afterBatches(write, isBehind ? [...queued.written, ...queued.checked] : queued.written);
       if (waiting) await waiting;
       const keys = mayBatch && !isBehind && !waiting ? queued : undefined;
@@ -149,15 +149,19 @@ export class Writer {
   }
 
   /** Orders a write of one key that commits in another way. `run` gets the rest of the deadline. */
-  async inOrder(key: string, how: TransactOptions, run: (deadlineMs: number) => Promise<Result>): Promise<Result> {
+  async inOrder(
+    key: string,
+    how: TransactOptions,
+    run: (deadlineMs: number, hasTurn: boolean) => Promise<Result>,
+  ): Promise<Result> {
     const { deadlineMs, ...rules } = checkOptions(how);
-    if (!this.#orders(rules)) return run(deadlineMs);
+    if (!this.#orders(rules)) return run(deadlineMs, false);
     const [queued, deadline] = [this.#queue.enter({ written: [key] }), new Deadline(deadlineMs)];
     let result: Result | undefined;
     try {
       const why = await this.#queue.turnOf(queued, { ...rules, deadline });
       if (why) return refused(rules, why);
-      result = await run(deadline.deadlineMs);
+      result = await run(deadline.deadlineMs, true);
       return result;
     } finally {
       this.#queue.leave(queued, result);

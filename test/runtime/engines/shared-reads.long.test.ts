@@ -16,6 +16,15 @@ onEveryEngine("concurrent reads get their own keys, and their own copies of a va
   ]);
   t.match([one, other, pair], [{ key: "bytes" }, { key: "bytes" }, [{ key: "missing" }, { key: "session", value: 1 }]]);
   t.not(one.value?.buffer, other.value?.buffer);
+  const held = (version: string | undefined) => ({
+    keys: ["session"],
+    held: [{ key: "bytes", is: "version", version } as const],
+  });
+  const checked = await Promise.allSettled(
+    [held("old"), held(one.version), { keys: ["session"] }].map((query) => app.snapshot(query)),
+  );
+  const found = { value: { entries: [{ value: 1 }] } };
+  t.match(checked, [{ reason: { code: "check-failed" } }, found, found], "a check fails only its own read");
   t.same([session.expiries?.map((at) => Number(at) > Date.now()), invalid], [[true], "invalid"]);
 });
 

@@ -43,6 +43,16 @@ export function keepSpans(onEvent?: (event: "start" | "end") => void): KeptSpan[
   return kept;
 }
 
+/** Runs `work` with a tracer that records every span and exports none. */
+export function whileTraced<T>(work: () => Promise<T>): Promise<T> {
+  trace.setGlobalTracerProvider(new TracerProvider());
+  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
+  return work().finally(() => {
+    trace.disable();
+    context.disable();
+  });
+}
+
 function recordOf(span: ReadableSpan): KeptSpan {
   const { traceId, spanId } = span.spanContext();
   return {

@@ -208,6 +208,16 @@ CASES["functions that send a job share a transaction, and one that fails sends n
   );
 };
 
+CASES["deletions with existed share a transaction"] = async (t, app) => {
+  await sleep(SUSPENSION_MS);
+  await app.put("existed/1", 1);
+  const results = await Promise.all(times(8, (index) => app.del(`existed/${index}`, { existed: true })));
+  t.same(
+    [results.map((result) => Object(result).existed), transactionsOf(results)],
+    [times(8, (index) => index === 1), 1],
+  );
+};
+
 onEveryEngine("batches", async (t, app) => {
   for (const [name, run] of Object.entries(CASES)) await t.test(name, (t) => run(t, app));
 });

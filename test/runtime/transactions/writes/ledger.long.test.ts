@@ -50,14 +50,7 @@ async function judge(t: Test, app: ReturningStore, reader: ReturningStore, strik
   const callers = times(CALLERS, async () => {
     while (!isCalm && inTime()) ledger.push(await write(app, pick(KINDS), steps++, { deadlineMs: pick([1000, 5000]) }));
   });
-  const counted: FunctionResult<number>[] = [];
-  const count = async () => {
-    const counting = app.update<number>("counter", (before = 0) => before + 1, { deadlineMs: 5000 });
-    counted.push(await counting.catch((error) => ({ outcome: error.definite ? "aborted" : "unknown" }) as never));
-  };
-  const counters = times(8, async () => {
-    while (!isCalm && inTime()) await count();
-  });
+  const counting = countWhile(app, () => !isCalm && inTime());
   for (const strike of strikes) {
     const count = ledger.length;
     await poll(
@@ -67,7 +60,7 @@ async function judge(t: Test, app: ReturningStore, reader: ReturningStore, strik
     await strike();
   }
   isCalm = true;
-  await Promise.all([...callers, ...counters]);
+  const [counted] = await Promise.all([counting, ...callers]);
   await poll(
     () => write(app, "plain", steps++, GENEROUS).then((entry) => ledger[ledger.push(entry) - 1]),
     (entry) => entry?.outcome === "committed",
@@ -97,6 +90,18 @@ async function judge(t: Test, app: ReturningStore, reader: ReturningStore, strik
   const commits = ledger.filter(({ outcome }) => outcome === "committed");
   t.ok(new Set(commits.map(({ txn }) => txn)).size < commits.length - 200, "writes have shared commits");
   judgeCounter(t, counted, Number(data.get("counter")?.value));
+}
+
+async function countWhile(app: ReturningStore, goesOn: () => boolean) {
+  const counted: FunctionResult<number>[] = [];
+  const count = async () => {
+    while (goesOn()) {
+      const counting = app.update<number>("counter", (before = 0) => before + 1, { deadlineMs: 5000 });
+      counted.push(await counting.catch((error) => ({ outcome: error.definite ? "aborted" : "unknown" }) as never));
+    }
+  };
+  await Promise.all(times(8, count));
+  return counted;
 }
 
 function judgeCounter(t: Test, results: FunctionResult<number>[], stored: number) {
