@@ -20,6 +20,7 @@ import { DEFAULT_PORT } from "../terminal/place.js";
 import { Problem } from "../terminal/problem.js";
 import { clientSetting } from "../terminal/settings-file.js";
 import { runTexts } from "./exec.js";
+import { signInLink } from "./page-link.js";
 import { firstCrash, nodesIn } from "./repl.js";
 import type { ScriptFlags } from "./scripts.js";
 import { type LogFlags, logTo, withLog } from "./server/log.js";
@@ -119,15 +120,10 @@ async function banner(
   { served, taken }: { served: Serving; taken: boolean },
 ): Promise<string[]> {
   const status = await cluster.status();
-  const { accessWithoutTokens, canNameUsers } = await import("../../runtime/server/access/local-users.js");
-  const { requiresTokens } = await import("../../runtime/cluster/data-folder/token-file.js");
-  const isOpen = !canNameUsers() && !requiresTokens(status.data);
+  const page = `${served.url}/`;
   const port = taken ? ` (${DEFAULT_PORT} is in use)` : "";
   return [
-    `${nodesIn(status)}; data in ${status.data}; dashboard at ${served.url}/${port}`,
-    ...(isOpen
-      ? [`The port is open to this computer: ${accessWithoutTokens(true)}. \`ayes token add\` closes it.`]
-      : []),
+    `${nodesIn(status)}; data in ${status.data}; dashboard at ${(await signInLink(page)) ?? page}${port}`,
     ...status.nodes
       .filter(({ state }) => state !== "up")
       .map((node) => `warning: ${node.id} ${node.state}: ${whyAway(node)}`),

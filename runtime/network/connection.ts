@@ -22,6 +22,7 @@ import { type CertificateFailure, failureOf, ownFailure, rejectionOf } from "./c
 import type { Certificates } from "./certificates.js";
 import { CONGESTED_BYTES, withoutReadResults } from "./congestion.js";
 import { encodeFrame, FrameReader } from "./frames.js";
+import { findOwnerToken, OWNER_HEADER } from "./owner-token.js";
 
 /** Where a machine listens for lines, by the header `upgrade`. */
 export const LINE_PATH = "/v1/line";
@@ -218,15 +219,16 @@ export function dialOrExplain(dialled: Dialled, signal: AbortSignal, fallback: s
 /** Dials once. */
 export function dialLine({ at, greeting, certificates }: Dialled, signal: AbortSignal): Promise<Line> {
   const { host, port } = endpointOf(at);
+  const owner = certificates ? undefined : findOwnerToken(host, port);
   return new Promise((resolve, reject) => {
     const attempt = (certificates ? requestTls : requestPlain)({
-      host,
+      host: owner?.address ?? host,
       port,
       path: LINE_PATH,
       agent: false,
       signal,
       timeout: ANSWER_WITHIN_MS,
-      headers: { connection: "Upgrade", upgrade: LINE_NAME },
+      headers: { connection: "Upgrade", upgrade: LINE_NAME, ...(owner && { [OWNER_HEADER]: owner.token }) },
       ...(certificates && proofOf(certificates, greeting.target)),
     });
     attempt.once("upgrade", (_, socket, head) => {

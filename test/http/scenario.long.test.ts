@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { until } from "../../cli/terminal/polling.js";
+import { findOwnerTokenAt } from "../../runtime/network/owner-token.js";
 import { addToken } from "../../runtime/server/access/token-desk.js";
 import { connect, GENEROUS, open, serve, settled } from "../fixture.js";
 import { gateSample } from "../sample.js";
@@ -118,13 +119,23 @@ t.test("the manual's Python program prints what the page shows", { skip: CLIENTS
   t.equal(stdout, blockOf(page, "text", ""));
 });
 
+t.test("a proxy does not pass the owner's access on to its clients", async (t) => {
+  for (const url of Object.values(entrances))
+    t.equal((await fetch(`${url}/v1/session`)).status, url === serving.url ? 200 : 401, url);
+});
+
 t.test("the ETag of a download is good for if-match through each proxy", async (t) => {
+  const owner = { authorization: `Bearer ${findOwnerTokenAt(new URL(serving.url))?.token}` };
   for (const entrance of Object.values(entrances)) {
     const url = `${entrance}/v1/files/page.html?deadlineMs=${GENEROUS.deadlineMs}`;
     const put = (headers = {}) =>
-      fetch(url, { method: "PUT", body: entrance.repeat(10), headers: { "content-type": "text/html", ...headers } });
+      fetch(url, {
+        method: "PUT",
+        body: entrance.repeat(10),
+        headers: { "content-type": "text/html", ...owner, ...headers },
+      });
     await put();
-    const etag = (await fetch(url)).headers.get("etag");
+    const etag = (await fetch(url, { headers: owner })).headers.get("etag");
     t.equal((await put({ "if-match": etag })).status, 200, entrance);
   }
 });

@@ -28,6 +28,7 @@ import { Problem } from "../../terminal/problem.js";
 import { stopSignal } from "../../terminal/signals.js";
 import { table } from "../../terminal/table.js";
 import { colouredOnly, harmless, paint, type View } from "../../terminal/view.js";
+import { printReady } from "../page-link.js";
 import { servePast } from "../serving.js";
 import { entriesOf } from "./recording-file.js";
 
@@ -135,7 +136,7 @@ function show(history: History, flags: DebugFlags): void {
 async function serve(history: History, port: number, { json }: DebugFlags): Promise<void> {
   const stopping = stopSignal();
   const served = await servePast(history, port);
-  process.stdout.write(json ? `${jsonLine({ ready: served.url })}\n` : `ready ${served.url}\n`);
+  await printReady(served.url, json);
   await stopping;
   await served.close();
 }

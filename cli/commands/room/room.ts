@@ -17,6 +17,7 @@ import { DEFAULT_PORT, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { clientSetting } from "../../terminal/settings-file.js";
 import { stopSignal } from "../../terminal/signals.js";
+import { signInLink } from "../page-link.js";
 import { logTo } from "../server/log.js";
 import { showRequest } from "../server/up.js";
 import { serve } from "../serving.js";
@@ -139,7 +140,10 @@ async function doorTo(url: string, share: Address | true): Promise<Door> {
 
 async function tell(url: string, link: string | undefined, { json, quiet }: RoomFlags): Promise<void> {
   if (json) return void process.stdout.write(`${jsonLine({ room: url, ...(link && { share: link }) })}\n`);
-  process.stdout.write(`room ${url}\n${link === undefined ? "" : `share ${link}\n`}`);
+  // The page shows the link, too: a class sees it on the wall.
+  const page = link === undefined ? url : `${url}#${link}`;
+  const signIn = await signInLink(page);
+  process.stdout.write(`room ${signIn ?? url}\n${link === undefined ? "" : `share ${link}\n`}`);
   if (quiet || !process.stdout.isTTY) return;
   if (link !== undefined) {
     const { renderUnicodeCompact } = await import("uqr");
@@ -148,8 +152,8 @@ async function tell(url: string, link: string | undefined, { json, quiet }: Room
         "Press Ctrl-C to stop sharing.\n",
     );
   }
-  // The page shows the link, too: a class sees it on the wall.
-  show(link === undefined ? url : `${url}#${link}`);
+  // Other users can read the arguments of a process, so the owner's token must not be among them.
+  if (signIn === undefined) show(page);
 }
 
 /** Opens the page in the browser of this computer, if it has one. */

@@ -3,7 +3,6 @@
 import { resolve } from "node:path";
 import { isStoreUrl } from "../../../runtime/addons/databases/urls.js";
 import { etcdAddress, isEtcd } from "../../../runtime/network/etcd/address.js";
-import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { withCertificates } from "../../terminal/credentials.js";
 import { optionsFor } from "../../terminal/engine.js";
@@ -14,6 +13,7 @@ import { Problem } from "../../terminal/problem.js";
 import { withSchema } from "../../terminal/schema.js";
 import { stopSignal } from "../../terminal/signals.js";
 import { readTextFile } from "../../terminal/text-file.js";
+import { printReady } from "../page-link.js";
 import { endsWithTerminal, type LogFlags, logTo, ServiceLog, withLog } from "./log.js";
 import { type PlaceFlags, placeIn, withTls } from "./up.js";
 
@@ -80,7 +80,7 @@ async function dashboard(flags: DashboardFlags): Promise<number> {
       { place, tokenFile, allowAnonymous, log },
     );
     const stopping = stopSignal(endsWithTerminal() ? undefined : ["SIGINT", "SIGTERM"]);
-    process.stdout.write(json ? `${jsonLine({ ready: serving.url })}\n` : `ready ${serving.url}\n`);
+    await printReady(serving.url, json);
     await stopping;
     await serving.close();
   } finally {

@@ -1,6 +1,7 @@
 /** Entry of the room's page: people log in, talk and vote. */
 
 import { render } from "preact";
+import { signsInByLink } from "../live/owner-link.js";
 import { Login } from "./login.js";
 import { useRoom } from "./presence.js";
 import { Room } from "./room.js";
@@ -13,4 +14,4 @@ function Page() {
 
 // Another link has another key.
 addEventListener("hashchange", () => location.reload());
-render(<Page />, document.getElementById("page") as HTMLElement);
+if (!signsInByLink()) render(<Page />, document.getElementById("page") as HTMLElement);

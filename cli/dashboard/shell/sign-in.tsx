@@ -18,7 +18,8 @@ export function SignIn() {
       <div class="head">
         <h1>Sign in</h1>
         <p class="faint">
-          This server requires a token. <code>ayes token add</code> creates one.
+          This server requires a token. <code>ayes token add</code> creates one. If the server has no tokens, its owner
+          finds one in <code>~/.ayes-tokens</code>.
         </p>
       </div>
       <form class="line" onSubmit={submit}>

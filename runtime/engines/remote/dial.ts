@@ -15,6 +15,7 @@ import type { ConnectOptions } from "../../api/connect-options.js";
 import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError, isTransient } from "../../api/errors.js";
 import { FrameReader } from "../../network/frames.js";
+import { findOwnerTokenAt, OWNER_HEADER } from "../../network/owner-token.js";
 import { adviceOnCa, tlsIn } from "../../network/tls-options.js";
 import { compact } from "../../support/defined-properties.js";
 import { isLoopback } from "../../support/loopback.js";
@@ -76,8 +77,15 @@ export function requestTo(
   const { token } = credentials;
   const target = new URL(`.${route}`, parseUrl(url, credentials));
   const headers = { ...options.headers, ...(token !== undefined && { authorization: `Bearer ${token}` }) };
-  if (target.protocol === "http:") return requestPlain(target, { agent: false, ...options, headers });
-  return requestTls(target, { agent: false, ...options, ...tlsIn(credentials), headers });
+  const owner = findOwnerTokenAt(target);
+  const asOwner = owner && {
+    agent: false,
+    hostname: owner.address,
+    headers: { ...headers, host: target.host, [OWNER_HEADER]: owner.token },
+  };
+  const settings = { agent: false, ...options, headers, ...asOwner };
+  if (target.protocol === "http:") return requestPlain(target, settings);
+  return requestTls(target, { ...settings, ...tlsIn(credentials) });
 }
 
 /** Connects, and waits for what passes by itself, as while the cluster is being opened. */
@@ -124,7 +132,11 @@ function upgrade(url: URL, options: ConnectOptions, client: string): Promise<{ s
       timeout: GREETING_TIMEOUT_MS,
     });
     attempt.once("upgrade", (_, socket, head) => resolve({ socket, head }));
-    attempt.once("response", (response) => void refusalIn(url, response).then(reject));
+    attempt.once("response", (response) => {
+      // A server that is starting may have written the owner's token only after this request had looked for it.
+      const isEarly = response.statusCode === 401 && findOwnerTokenAt(url)?.token !== attempt.getHeader(OWNER_HEADER);
+      void refusalIn(url, response).then((error) => (isEarly ? resolve(upgrade(url, options, client)) : reject(error)));
+    });
     attempt.once("timeout", () => attempt.destroy(new Error("the connection timed out")));
     attempt.on("error", (error) => reject(unreachable(url, error, options)));
     attempt.end();

@@ -8,6 +8,7 @@ import { EVERYTHING, type Grant } from "../../engines/calls/roles.js";
 import { clientFailure } from "../../network/certificate-failures.js";
 import { withAdvice } from "../../support/text.js";
 import { accessWithoutTokens, type LocalUsers } from "../access/local-users.js";
+import { bearerIn } from "../access/secret.js";
 import { Sessions } from "../access/sessions.js";
 import type { Tokens } from "../access/tokens.js";
 import { Tries } from "../access/tries.js";
@@ -36,6 +37,9 @@ export type AuthenticatorOptions = {
 const LOOK_EVERY_MS = 250;
 /** Wrong tokens must not fill the log. */
 const WARN_EVERY_MS = 60_000;
+
+/** Marks the sessions that began with the owner's token. It is in no token file, so they end when tokens become required. */
+const OWNER: Token = { ...EVERYTHING, name: "owner", digest: "", createdAt: 0 };
 
 const REQUIREMENTS = {
   certificate: "clients need a certificate from the cluster's certificate authority",
@@ -67,16 +71,17 @@ export class Authenticator {
   }
 
   /** Must have ended before `authenticate` is called for a connection. */
-  identify({ socket }: IncomingMessage): Promise<void> | undefined {
-    return this.#users.serves(socket) || this.#mutual || !this.#isOpen ? undefined : this.#users.identify(socket);
+  identify(incoming: IncomingMessage): Promise<void> | undefined {
+    if (this.#users.serves(incoming.socket) || this.#mutual || !this.#isOpen) return undefined;
+    return this.#isLocal(incoming) ? undefined : this.#users.identify(incoming.socket);
   }
 
   /** Programs send a token; a page has a cookie once its user has signed in. Throws as `clientWith`. */
   authenticate(incoming: IncomingMessage): Client {
     if (this.#mutual) return certifiedClient(incoming.socket, this.#mutual);
-    if (this.#isOpen) return this.#localClient(incoming.socket);
+    if (this.#isOpen) return this.#localClient(incoming);
     this.#requireFile();
-    const secret = /^Bearer +(\S+)$/i.exec(incoming.headers.authorization ?? "")?.[1];
+    const secret = bearerIn(incoming.headers);
     if (secret !== undefined) return this.clientWith(secret, incoming);
     const session = cookieIn(incoming, this.cookie);
     if (session === undefined) throw unauthenticated("no token was sent");
@@ -86,9 +91,16 @@ export class Authenticator {
     throw unauthenticated("your session has ended");
   }
 
-  #localClient(socket: Socket): Client {
-    if (!this.#users.serves(socket)) throw unauthenticated(this.#users.refusal);
-    return { grant: EVERYTHING, isValid: () => this.#isOpen && this.#users.serves(socket) };
+  /** The client has no `token`, so an `Idempotency-Key` means the same however the owner got in. */
+  #localClient(incoming: IncomingMessage): Client {
+    if (!this.#isLocal(incoming)) throw unauthenticated(this.#users.refusalOf(incoming));
+    return { grant: EVERYTHING, isValid: () => this.#isOpen && this.#isLocal(incoming) };
+  }
+
+  #isLocal(incoming: IncomingMessage): boolean {
+    if (this.#users.admits(incoming)) return true;
+    const session = cookieIn(incoming, this.cookie);
+    return session !== undefined && this.sessions.tokenOf(session) === OWNER;
   }
 
   /** Throws `unauthenticated` or `too-many-tries`, with the headers that go with them. */
@@ -96,6 +108,8 @@ export class Authenticator {
     if (this.#mutual) certifiedClient(socket, this.#mutual);
     this.#requireFile();
     const token = this.#tokens.find(secret);
+    if (!token && this.#isOpen && this.#users.isOwnerToken(secret))
+      return { grant: EVERYTHING, token: OWNER, isValid: () => this.#isOpen };
     if (token && this.#tokens.holds(token)) return { grant: token, token, isValid: () => this.#tokens.holds(token) };
     const waitMs = this.#tries.failed(socket.remoteAddress ?? "");
     if (waitMs > 0) {

@@ -7,6 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { getRequestListener, RequestError } from "@hono/node-server";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
+import { isLoopback } from "../../support/loopback.js";
+import type { LocalUsers } from "../access/local-users.js";
 import { Capacity, type CapacityOptions } from "./capacity.js";
 import type { Certificate } from "./certificate.js";
 import type { HttpTraffic } from "./http-traffic.js";
@@ -20,6 +22,8 @@ import type { HttpApp } from "./route.js";
 const HEADERS_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_MS = 65_000;
 const HANDSHAKE_MS = 10_000;
+/** A server emits this just before it gives up its port. Its `close` event comes only after the last connection has ended. */
+const RELEASING = Symbol("releasing");
 
 /** Makes a server for an application. It does not listen yet. */
 export function serverOf(
@@ -55,10 +59,11 @@ function tlsServer(certificate: Certificate, settings: ServerOptions, log?: Log)
   return server;
 }
 
-/** Resolves with the address. Rejects with `port-taken`, or `invalid` for an address that is not ours. */
+/** Resolves with the address. Rejects with `port-taken`, or `invalid` for an address that is not ours. With `users`, it writes the owner's token. */
 export function listen(
   server: Server,
   { port, host, certificate }: CheckedPlace,
+  users?: LocalUsers,
 ): Promise<{ url: string; port: number }> {
   return new Promise((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => {
@@ -68,8 +73,9 @@ export function listen(
     });
     // Workers of `node:cluster` would otherwise all get the same port when they ask for a free one.
     server.listen({ port, host, exclusive: port === 0 }, () => {
-      const { port: taken } = server.address() as AddressInfo;
-      resolve({ url: urlOf(host, taken, certificate), port: taken });
+      const taken = server.address() as AddressInfo;
+      if (users && isLoopback(host) && !certificate?.isMutual) server.once(RELEASING, users.publish(taken));
+      resolve({ url: urlOf(host, taken.port, certificate), port: taken.port });
     });
   });
 }
@@ -102,6 +108,7 @@ export async function endServer(
   traffic?.endStreams();
   const finished = [...links].map((link) => link.finish(CLOSE_WITHIN_MS));
   while (traffic?.isBusy && performance.now() < endsAt) await sleep(LOOK_EVERY_MS);
+  server.emit(RELEASING);
   const closed = new Promise((resolve) => server.close(resolve));
   const late = setTimeout(() => server.closeAllConnections(), Math.max(LOOK_EVERY_MS, endsAt - performance.now()));
   await Promise.all(finished);

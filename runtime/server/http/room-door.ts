@@ -126,7 +126,7 @@ class Doorkeeper {
     const asked = requestTo(this.#target.url, path, this.#target, {
       method,
       agent: this.#agent,
-      headers: { ...Object.fromEntries(passed), "x-forwarded-host": headers.host },
+      headers: { ...Object.fromEntries(passed), "x-room-host": headers.host },
     });
     asked.once("response", (reply) => {
       const kept = Object.entries(reply.headers).filter(([name]) => !KEPT_BACK.has(name));

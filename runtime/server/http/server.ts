@@ -86,7 +86,7 @@ export async function listenFirst(
   const { chaos, patienceMs = PATIENCE_MS, log } = options;
   const place = checkPlace(options, folder);
   const tokens = new Tokens(place.certificate?.isMutual ? undefined : tokensPath(folder), log);
-  const users = usersOf(tokens);
+  const users = usersOf(tokens, folder);
   const availability = new Availability(namesOf(place), reason);
   const server = serverOf(availability, place, options);
   const traffic = new HttpTraffic(() => links.size, log);
@@ -126,7 +126,7 @@ export async function listenFirst(
     room?.close();
     await endServer(server, links, traffic);
   };
-  return { ...(await listen(server, place)), open, close };
+  return { ...(await listen(server, place, tokens.areRequired && !options.onLine ? undefined : users)), open, close };
 }
 
 /** Serves the past of a cluster that does not run, to clients on this computer that may read all keys. Rejects as `serve`. */
@@ -134,7 +134,8 @@ export async function servePast(history: History, options: PastOptions): Promise
   const { cluster, place: folder } = history.past;
   const place = checkPlace({ port: options.port }, folder);
   const tokens = new Tokens(tokensPath(folder));
-  const authenticator = new Authenticator(tokens, { cluster, isPublic: false, users: usersOf(tokens) });
+  const users = usersOf(tokens, folder);
+  const authenticator = new Authenticator(tokens, { cluster, isPublic: false, users });
   const app = pastApp(history);
   const appFor = (grant: Grant) => {
     requireCall({ grant, chaos: false }, "log");
@@ -143,15 +144,15 @@ export async function servePast(history: History, options: PastOptions): Promise
   const isReady = async () => undefined;
   const front = publicApp({ authenticator, isReady, chaos: false, appFor, pages: pagesIn(options) });
   const server = serverOf(front, place);
-  const listening = await listen(server, place);
+  const listening = await listen(server, place, tokens.areRequired ? undefined : users);
   authenticator.follow(server);
   return { ...listening, close: () => endServer(server, new Set()) };
 }
 
-function usersOf(tokens: Tokens): LocalUsers {
+function usersOf(tokens: Tokens, folder: string): LocalUsers {
   const remedies =
     "have that user create a token for you with `ayes token add NAME --role ROLE`, or allow every user of this machine with `ayes token remove --allow-anonymous`. Both commands take --data FOLDER";
-  return new LocalUsers(() => tokens.allowsAnonymous, remedies);
+  return new LocalUsers(() => tokens.allowsAnonymous, remedies, folder);
 }
 
 function pagesIn({ pages }: Pick<ServeOptions, "pages">): Pages | undefined {

@@ -40,10 +40,10 @@ export function acceptLinks(
   };
   const admitLine = async (incoming: IncomingMessage, head: Buffer, take: OnLine): Promise<void> => {
     const { socket } = incoming;
-    if (!certificate) await users.identify(socket);
+    if (!certificate && !users.admits(incoming)) await users.identify(socket);
     if (socket.destroyed) return;
-    if (certificate || users.serves(socket)) acceptLine(socket, head, certificate, take);
-    else refuse(incoming, socket, refusal(401, users.refusal.detail, MACHINE_REMEDIES));
+    if (certificate || users.admits(incoming)) acceptLine(socket, head, certificate, take);
+    else refuse(incoming, socket, refusal(401, users.refusalOf(incoming).detail, MACHINE_REMEDIES));
   };
   const admitLink = async (incoming: IncomingMessage, head: Buffer): Promise<void> => {
     const { socket } = incoming;

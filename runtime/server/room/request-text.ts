@@ -10,7 +10,7 @@ const BODY_CHARACTERS = 4000;
 /** `date` is when it came, since browsers send none. */
 export function requestText({ method, url, httpVersion, headers }: IncomingMessage, body: Uint8Array): string {
   // A page that was reached through `ayes room --share` asked for another host.
-  const told = { ...headers, host: headers["x-forwarded-host"] ?? headers.host };
+  const told = { ...headers, host: headers["x-room-host"] ?? headers.host };
   const lines = SHOWN.flatMap((name) =>
     told[name] === undefined ? [] : [`${name}: ${told[name]}`.slice(0, HEADER_CHARACTERS)],
   );

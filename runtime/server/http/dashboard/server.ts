@@ -57,7 +57,7 @@ export async function serveDashboard(shown: Shown, options: DashboardServerOptio
     isReady: cached(() => obstacleOf(shown)),
   });
   const server = serverOf(app, place, { log });
-  const listening = await listen(server, place);
+  const listening = await listen(server, place, tokenFile === undefined ? users : undefined);
   authenticator.follow(server);
   traffic.attend(server);
   traffic.serves([...[...routesOf(shown), ...sessionRoutes].map(({ path }) => path), ...HEALTH_PATHS]);

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { tokensPath } from "../../../../runtime/cluster/data-folder/token-file.js";
 import { LINK_NAME, LINK_PATH } from "../../../../runtime/engines/remote/wire-format.js";
 import { LINE_NAME, LINE_PATH, type Line } from "../../../../runtime/network/connection.js";
-import { canNameUsers, LocalUsers } from "../../../../runtime/server/access/local-users.js";
+import { LocalUsers } from "../../../../runtime/server/access/local-users.js";
 import { addToken, allowAnonymous } from "../../../../runtime/server/access/token-desk.js";
 import { MAIN, runAyes, startAyes } from "../../../cli/ayes.js";
 import { connect, open, serve } from "../../../fixture.js";
@@ -17,7 +17,8 @@ import { installDriver } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 
-const NOT_ROOT = (process.getuid?.() !== 0 || !canNameUsers()) && "only root on Linux can act as another user";
+const NOT_ROOT =
+  (process.getuid?.() !== 0 || process.platform !== "linux") && "only root on Linux can act as another user";
 const OTHER = 65_534;
 
 /** Sends one request as another user, with bash, which every user can run. Resolves with the status line and what follows at once. */
@@ -93,7 +94,7 @@ t.test("ayes dashboard", { skip: NOT_ROOT }, async (t) => {
   }
 });
 
-t.test("the own user is recognized at every loopback address", { skip: !canNameUsers() }, async (t) => {
+t.test("the own user is recognized at every loopback address", { skip: process.platform !== "linux" }, async (t) => {
   const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === "::1"));
   const ways = [
     ["127.0.0.1", { host: "127.0.0.1" }],
