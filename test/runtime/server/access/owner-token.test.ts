@@ -1,8 +1,8 @@
 /** Where a server without tokens cannot name the user of a request, it requires the owner's token, which Ayes's clients find by themselves. */
 
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
@@ -154,4 +154,20 @@ t.test("ayes dashboard and a participant require it too", { skip: NO_MOUNTS }, a
 t.test("under ProcSubset=pid, the owner needs no token", { skip: NO_MOUNTS }, async (t) => {
   const { url } = await start(t, temporaryFolder(t), [...UP, "--port", "0"], {}, ONLY_PROCESSES);
   t.same([await statusOf(url), await statusOf(url, PROXIED)], [200, 401]);
+});
+
+const NO_GVISOR = NO_MOUNTS || (spawnSync("runsc", ["--version"]).status !== 0 && "gVisor's runsc is not installed");
+
+t.test("under gVisor, the owner needs no token", { skip: NO_GVISOR }, async (t) => {
+  const ask = `import { open, serve } from "${new URL("../../../fixture.js", import.meta.url)}";
+    const { url } = await serve(await open({ temporary: true, replicas: 1 }));
+    console.log((await fetch(url + "/v1/session")).status);
+    process.exit()`;
+  const folder = temporaryFolder(t);
+  writeFileSync(join(folder, "ask.mjs"), ask);
+  const sandbox = ["--root", join(folder, "state"), "--network=none", "--ignore-cgroups", "do"];
+  t.equal(
+    execFileSync("runsc", [...sandbox, process.execPath, join(folder, "ask.mjs")], { encoding: "utf8" }),
+    "200\n",
+  );
 });
