@@ -1,6 +1,6 @@
 /**
  * The file with the owner's token of a server without tokens. Its name is the server's address, so a client finds it from any working folder.
- * The token ends with the server's process id and a digest of its machine, by which a client knows that this server still holds the address.
+ * The token ends with a digest of the server's machine and its process id, by which a client knows that this server still holds the address.
  */
 
 import { createHash } from "node:crypto";
@@ -27,11 +27,11 @@ export const OWNER_HEADER = "x-ayes-owner";
 export type OwnerTokenFile = { shown: string; remove(): void };
 
 const IN_HOME = ".ayes-tokens";
-const STAMP = /^ayes_[\w-]+-([1-9]\d*)-([\da-f]*)$/;
+const STAMP = /^ayes_[\w-]+-([\da-f]*)-([1-9]\d*)$/;
 
 /** Makes the token of a server in this process. */
 export function ownerTokenOf(secret: string): string {
-  return `${secret}-${process.pid}-${machine()}`;
+  return `${secret}-${machine()}-${process.pid}`;
 }
 
 /** Call it while the server listens at the address, and `remove` before that ends. Returns undefined if no private folder is writable. */
@@ -105,7 +105,7 @@ function read(path: string): string {
 
 /** Several machines or containers can share a home folder, and each has its own processes and its own loopback addresses. */
 function stateOf(token: string): "running" | "ended" | "unknown" {
-  const [, pid, writtenOn] = STAMP.exec(token) ?? [];
+  const [, writtenOn, pid] = STAMP.exec(token) ?? [];
   if (pid === undefined || (writtenOn !== "" && writtenOn !== machine())) return "unknown";
   return tryOr(false, () => process.kill(Number(pid), 0)) ? "running" : "ended";
 }
