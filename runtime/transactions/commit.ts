@@ -76,12 +76,12 @@ export class AttemptCommit {
 
   async #commitAlone(folders: FolderPart | undefined): Promise<Ended> {
     if (!folders && this.#attempt.onlyReads) return { outcome: "committed" };
-    const { writer, turns, deadline, settings, batchSize, hasTurn } = this.#shared;
+    const { writer, turns, deadline, settings, batch, hasTurn } = this.#shared;
     const { rows, hasOnlyPlainSends } = this.#attempt.jobDraft;
     const write: Write = checkTransaction(this.operations, { ...this.options, signal: settings.signal });
     write.deadline = new Deadline(settings.deadlineMs, performance, deadline.restMs);
     write.ofFunction = { turns, hasTurn, hasRead: (why) => this.#hasRead(why), commit: folders?.send };
-    if (batchSize) write.batchSize = batchSize;
+    if (batch) Object.assign(write, batch);
     if (hasOnlyPlainSends) write.sends = rows;
     const result = await writer.write(write);
     if (result.outcome === "committed") this.#passTurn(result);

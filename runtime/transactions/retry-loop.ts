@@ -37,6 +37,7 @@ import type { NestedCollections } from "./nested-collections.js";
 import { FunctionScope } from "./outer-calls.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 import { BudgetShare, isBudgetUsedUp, NO_ROOM } from "./write-budget.js";
+import type { Write } from "./writes/write.js";
 import type { Writer } from "./writes/writer.js";
 
 type Settings = Omit<FunctionOptions, "maxAttempts" | "deadlineMs"> & { maxAttempts: number; deadlineMs: number };
@@ -105,8 +106,8 @@ export type FunctionParts = {
   nested: NestedCollections;
   /** Counts the attempts, unless the engine does. */
   tally: Tally | undefined;
-  /** The number of updates for which the function stands. */
-  batchSize?: number;
+  /** Is set if the function stands for several updates. */
+  batch?: Pick<Write, "batchSize" | "callers">;
   /** See `FunctionCommit`. */
   hasTurn?: boolean;
 };

@@ -12,6 +12,7 @@ import type { InitialExpiry, Key } from "../api/operations.js";
 import type { FunctionOptions, FunctionResult, Transaction } from "../api/transactions.js";
 import { Deadline } from "../async/deadline.js";
 import { currentScope, isInside } from "../async/nesting.js";
+import { activeContexts } from "../diagnostics/tracing.js";
 import { Bounded } from "../support/bounded-map.js";
 import { tryOr } from "../support/thrown-values.js";
 import { checkKey, checkPrefix } from "../validation/keys.js";
@@ -37,11 +38,13 @@ export type Update = {
   options: Options | undefined;
   runAlone(options: Options | undefined): Promise<Ended>;
 };
-type Waiting = Update & PromiseWithResolvers<Ended> & { context: AsyncResource; deadline: Deadline };
+type Waiting = Update &
+  PromiseWithResolvers<Ended> & { context: AsyncResource; callers: object[] | undefined; deadline: Deadline };
 /** The updates that wait for the commit in progress. */
 type Line = { waiting: Waiting[]; timer?: NodeJS.Timeout };
 /** What the callbacks have returned or thrown. An update without an entry runs alone. */
-type Steps = Map<Waiting, { value: number } | { thrown: unknown }>;
+type Steps = Map<Waiting, Step>;
+type Step = { value: number } | { thrown: unknown };
 
 export class SharedUpdates {
   readonly #parts: FunctionParts;
@@ -63,6 +66,7 @@ export class SharedUpdates {
       ...update,
       ...Promise.withResolvers<Ended>(),
       context: new AsyncResource("AyesUpdate"),
+      callers: activeContexts(),
       deadline,
     };
     line.timer ??= setTimeout(() => this.#advance(name, line), WAIT_MS);
@@ -92,21 +96,28 @@ export class SharedUpdates {
 
   /** As a batch, the commit is refused while a validator or a step plan must see each write. */
   async #runGroup(name: string, { key, deadline }: Waiting, group: readonly Waiting[]): Promise<void> {
-    const parts = { ...this.#parts, batchSize: group.length };
+    const callers = group.flatMap(({ callers = [] }) => callers);
+    const parts = {
+      ...this.#parts,
+      batch: { batchSize: group.length, callers: callers.length > 0 ? callers : undefined },
+    };
     const options = { deadlineMs: deadline.deadlineMs, maxAttempts: GROUP_ATTEMPTS };
-    const running = runFunction(parts, (t) => this.#stepsOf(t, key, group), options, key);
-    const ended = await running.catch(
-      (error: unknown) => ({ outcome: asAyesError(error).definite ? "aborted" : "unknown" }) as const,
-    );
-    const steps = ended.outcome === "committed" ? ended.value : undefined;
-    const isFinal = !steps && (ended.outcome === "unknown" || deadline.leftMs < MIN_DEADLINE_MS);
-    if (steps?.size !== group.length) this.#aloneUntil.set(name, performance.now() + ALONE_MS);
+    let steps: Steps = new Map();
+    const work = async (t: Transaction): Promise<void> => {
+      steps = await this.#stepsOf(t, key, group);
+    };
+    const running = runFunction(parts, work, options, key);
+    const { outcome } = await running.catch((error) => ({
+      outcome: asAyesError(error).definite ? "aborted" : "unknown",
+    }));
+    if (outcome !== "committed" || steps.size < group.length) this.#aloneUntil.set(name, performance.now() + ALONE_MS);
+    const isTooLate = outcome === "aborted" && deadline.leftMs < MIN_DEADLINE_MS;
     for (const update of group) {
-      const step = steps?.get(update);
-      if (isFinal) update.resolve(running);
-      else if (!step) void runAlone(update);
-      else if ("thrown" in step) update.reject(step.thrown);
-      else update.resolve({ ...ended, ...step } as Ended);
+      const step = steps.get(update);
+      // An error may rest on the values before it, so it holds only if those have committed.
+      if (step && outcome === "committed") update.resolve(running.then((ended) => resultOf(step, ended)));
+      else if (isTooLate || (outcome === "unknown" && step && "value" in step)) update.resolve(running);
+      else void runAlone(update);
     }
   }
 
@@ -139,6 +150,11 @@ function lineNameOf({ key, change, options = {} }: Update): string | undefined {
   const isPlain = options.constructor === Object && Object.values(others).every((option) => option === undefined);
   const hasTime = Number.isInteger(deadlineMs) && deadlineMs >= 2 * MIN_DEADLINE_MS;
   return isPlain && hasTime && !isAsyncFunction(change) && !isInside() ? `${deadlineMs} ${checkKey(key)}` : undefined;
+}
+
+function resultOf(step: Step, ofGroup: Ended): Ended {
+  if ("thrown" in step) throw step.thrown;
+  return { ...ofGroup, ...step };
 }
 
 function runAlone(update: Waiting): Promise<Ended> {

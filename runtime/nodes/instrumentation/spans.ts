@@ -40,7 +40,11 @@ export class Spans {
     const only = callers.length === 1 ? callers[0] : undefined;
     const span = startSpan(only ? "ayes.transaction" : "ayes.batch", { attributes }, only ?? api.ROOT_CONTEXT);
     const links = [{ context: span.spanContext() }];
-    const ofCallers = only ? [] : callers.map((caller) => startSpan("ayes.transaction", { attributes, links }, caller));
+    const ofCallers = only
+      ? []
+      : callers.map((caller) =>
+          startSpan("ayes.transaction", { attributes: { "ayes.transaction.id": txn }, links }, caller),
+        );
     if (span.isRecording()) this.#keep(txn, api.trace.setSpan(only ?? api.ROOT_CONTEXT, span));
     const result = await run();
     for (const one of [span, ...ofCallers]) end(one, result, api);

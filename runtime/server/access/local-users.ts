@@ -95,7 +95,7 @@ export class LocalUsers {
   refusalOf({ headers }: IncomingMessage): { detail: string; next: string } {
     const proxied = isForwarded(headers) ? ", and a proxy hides who has sent this request" : "";
     const own = this.#file
-      ? `as that user, send the header "authorization: Bearer $(cat ${this.#file.shown})", or pass that file with --token-file`
+      ? `as that user, send the header "authorization: Bearer $(cat ${this.#file.shown})", or pass that file with --token-file. It is new at each start`
       : "start the server with a writable home folder outside its data folder, where it keeps a token for that user";
     const detail = `this server has no tokens, so it serves only the user who has started it${proxied}`;
     return { detail, next: `${own}. Otherwise, ${this.#remedies}` };

@@ -56,6 +56,7 @@ export type Batch = {
   released?: Deferred<void>;
   /** Is set once the batch is sent. Cancelling it stops its retries, and resolves with the result for a cancelled write. */
   cancel?: () => Promise<Result>;
+  isCancelled?: true;
 };
 
 /** Whether the options and the content of a write allow a batch. Files, ranges and the work of the job store stay out of batches. */
@@ -209,6 +210,7 @@ function combined(batch: Batch): Write {
   if (!writes.some(({ signal }) => signal)) return whole;
   const [controller, cancelled] = [new AbortController(), deferred<Result>()];
   batch.cancel = () => {
+    batch.isCancelled = true;
     controller.abort();
     return Promise.race([cancelled.promise, batch.result.promise]);
   };

@@ -30,7 +30,7 @@ export type AttemptFacts = {
   isWinnerOver: boolean;
   /** What the cluster knows of the node that the result names. */
   node: NodeOutlook;
-  /** Is set if the attempt was part of a batch, and says whether the write has time left after the deadline of that batch. */
+  /** Is set if the attempt was part of a batch, and says whether the write has time left after that batch has timed out or was cancelled. */
   batch: "outlasted" | "not-outlasted" | undefined;
 };
 
@@ -55,8 +55,7 @@ function maySplit({ code }: Why, { batch, hasTime }: AttemptFacts): boolean {
 
 function mayRepeat(why: Why, facts: AttemptFacts): boolean {
   if (!facts.hasTime || facts.isCancelled) return false;
-  // Another write of the batch has been cancelled, and has stopped its repetitions.
-  if (facts.isOfFunction || facts.batch === "outlasted" || why.code === "cancelled") return true;
+  if (facts.isOfFunction || facts.batch === "outlasted") return true;
   // With these two reasons, a heuristic decision contradicts the log, and only an operator can say what was written.
   return !facts.batch && why.code !== "abandoned" && why.code !== "repeated" && mayPass(why, facts);
 }

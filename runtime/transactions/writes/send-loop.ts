@@ -177,7 +177,9 @@ export class SendLoop {
       takesTurns: ofFunction ? !ofFunction.hasRead(why) : isOrdered,
       isWinnerOver: (this.#ended.get(why.winner ?? "") ?? Number.POSITIVE_INFINITY) <= beganAt,
       node,
-      batch: batch && (patienceMs > Math.max(0, batch.deadline.leftMs) ? "outlasted" : "not-outlasted"),
+      batch:
+        batch &&
+        (patienceMs > (batch.isCancelled ? 0 : Math.max(0, batch.deadline.leftMs)) ? "outlasted" : "not-outlasted"),
     };
   }
 }

@@ -2,10 +2,13 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
 import type { FunctionResult, ReturningStore } from "../../../runtime/client.js";
-import type { Test } from "../../tap.js";
-import { onClusters, onEveryEngine, outcomesOf, times, transactionsOf } from "../engines/batches/engines.js";
+import { connect } from "../../fixture.js";
+import { FaultProxy } from "../../servers/fault-proxy.js";
+import { type Test, t } from "../../tap.js";
+import { onClusters, onEveryEngine, outcomesOf, served, times, transactionsOf } from "../engines/batches/engines.js";
 
 const CASES: Record<string, (t: Test, app: ReturningStore) => Promise<void>> = {};
 const increment = (count = 0) => count + 1;
@@ -95,4 +98,25 @@ onClusters("a validator sees each value", async (t, app, owner) => {
     times(5, () => increment),
   );
   t.same(seen, new Set(times(6, increment)));
+});
+
+t.test("after a lost response, only the updates in the commit get its id", async (t) => {
+  const { cluster, serving } = await served(t);
+  const proxy = await FaultProxy.to(serving.port);
+  await using app = await connect(proxy.url);
+  const refuse = () => {
+    throw new Error("over the limit");
+  };
+  const losesResponse = () => {
+    proxy.mute();
+    return 10;
+  };
+  const updates = [refuse, losesResponse, refuse, () => Promise.resolve(100)].map((change) =>
+    app.update<number>("lost", change, { deadlineMs: 8000 }).catch((error) => error),
+  );
+  await until("the group has committed", async () => (await cluster.get("lost")).value === 10);
+  await proxy.close();
+  const results = await Promise.all(updates);
+  t.equal(results[1].outcome, "unknown");
+  t.same(results.filter(({ txn }) => txn === results[1].txn).length, 1);
 });

@@ -68,6 +68,17 @@ t.test("spans", async (t) => {
     );
   });
 
+  await t.test("so has each update that shares a commit", async (t) => {
+    const callers = [0, 1, 2].map(() => trace.getTracer("test").startSpan("caller"));
+    const update = () => cluster.update<number>("counter", (count = 0) => count + 1);
+    await Promise.all(callers.map((span) => context.with(trace.setSpan(context.active(), span), update)));
+    const childrenOf = (span: (typeof callers)[0]) => kept.filter(({ parent }) => parent === span.spanContext().spanId);
+    t.same(
+      callers.map((span) => childrenOf(span).length),
+      [1, 1, 1],
+    );
+  });
+
   await t.test("an abort says why, and is no failure", async (t) => {
     t.match(await cluster.put("a", 2, { id: "two", checks: [{ key: "a", is: "absent" }] }), { outcome: "aborted" });
     const [span] = await spansOf("two", 1);

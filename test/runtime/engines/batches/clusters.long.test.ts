@@ -2,7 +2,8 @@
 
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../runtime/client.js";
-import { open, withDefaults } from "../../../fixture.js";
+import { connect, open, withDefaults } from "../../../fixture.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
 import { GuardedCluster } from "../../server/access/guarded-cluster.js";
@@ -105,4 +106,21 @@ t.test("requests over HTTP share a batch only with those of the same token", asy
 t.test("an application cannot mark a write as a batch", async (t) => {
   const { client } = await served(t);
   await t.rejects(client.put("a", 1, { batchSize: 5 } as object), { code: "invalid" });
+});
+
+t.test("the other writes of a cancelled write's batch outlast a lost connection", async (t) => {
+  const { cluster, serving } = await served(t);
+  const proxy = await FaultProxy.to(serving.port);
+  t.teardown(() => proxy.close());
+  await using app = await connect(proxy.url);
+  const [controller, cut] = [new AbortController(), proxy.mute()];
+  const writes = times(4, (index) => app.put(`lost/${index}`, 1, index === 3 ? { signal: controller.signal } : {}));
+  await until("the batch has committed", async () => (await cluster.get("lost/0")).value === 1);
+  controller.abort();
+  await writes[3];
+  cut();
+  t.same(
+    (await Promise.all(writes)).map(({ outcome }) => outcome),
+    ["committed", "committed", "committed", "unknown"],
+  );
 });

@@ -61,7 +61,7 @@ const UNKNOWN: Row[] = [
   ["a timeout of a function in a database", "timeout", { isOfFunction: true, outlastsOutages: false }, "same-id"],
   ["a cancelled function", "cancelled", { isOfFunction: true, isCancelled: true }, "return"],
   ["a cancelled write in a batch", "cancelled", { batch: "not-outlasted", isCancelled: true }, "return"],
-  ["another write of that batch", "cancelled", { batch: "not-outlasted" }, "same-id"],
+  ["another write of that batch", "cancelled", { batch: "outlasted" }, "same-id"],
   ["a heuristic mismatch", "abandoned", { isIdFixed: true }, "return"],
   ["a batch with the same deadline", "gateway-lost", { batch: "not-outlasted" }, "return"],
   ["a batch with a shorter deadline", "timeout", { batch: "outlasted" }, "same-id"],
