@@ -37,6 +37,7 @@ import type { NestedCollections } from "./nested-collections.js";
 import { FunctionScope } from "./outer-calls.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 import { BudgetShare, isBudgetUsedUp, NO_ROOM } from "./write-budget.js";
+import type { Write } from "./writes/write.js";
 import type { Writer } from "./writes/writer.js";
 
 type Settings = Omit<FunctionOptions, "maxAttempts" | "deadlineMs"> & { maxAttempts: number; deadlineMs: number };
@@ -48,7 +49,7 @@ export const DEFAULT_FUNCTION_MS = 10_000;
 
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
-  parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally" | "nested">,
+  parts: FunctionParts,
   work: TransactionFunction<T>,
   options?: FunctionOptions,
   key?: Key,
@@ -98,14 +99,21 @@ export async function runFunction<T>(
   return last.result;
 }
 
-/** What all attempts of a function share. */
-export type Shared = {
+export type FunctionParts = {
   engine: Engine;
   writer: Writer;
   jobs: JobSink;
   nested: NestedCollections;
   /** Counts the attempts, unless the engine does. */
   tally: Tally | undefined;
+  /** Is set if the function stands for several updates. */
+  batch?: Pick<Write, "batchSize" | "callers">;
+  /** See `FunctionCommit`. */
+  hasTurn?: boolean;
+};
+
+/** What all attempts of a function share. */
+export type Shared = FunctionParts & {
   settings: Settings;
   deadline: FunctionDeadline;
   /** How much longer the function may wait for a turn or a retry. */

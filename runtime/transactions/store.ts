@@ -72,8 +72,9 @@ import { OpenCalls } from "./open-calls.js";
 import { enclosingAttempt } from "./outer-calls.js";
 import { JobQueue, type StoreQueue } from "./queue.js";
 import { ReadMethods } from "./read-methods.js";
-import { DEFAULT_FUNCTION_MS, runFunction, type Shared } from "./retry-loop.js";
+import { DEFAULT_FUNCTION_MS, type FunctionParts, runFunction } from "./retry-loop.js";
 import { send } from "./sends.js";
+import { SharedUpdates } from "./shared-updates.js";
 import { StoreUploads } from "./uploads.js";
 import { Watcher } from "./watch.js";
 import { putUpdated } from "./write-set.js";
@@ -107,7 +108,8 @@ export class EngineStore extends ReadMethods implements ReturningStore {
   readonly #answers = new Answers();
   /** A cluster counts its transactions itself. */
   readonly #metrics: EngineMetrics | undefined;
-  readonly #parts: Pick<Shared, "engine" | "writer" | "jobs" | "tally" | "nested">;
+  readonly #parts: FunctionParts;
+  readonly #updates: SharedUpdates;
   readonly #nested: NestedCollections = new NestedCollections(this);
   readonly #clearing: Clearing = {
     run: (work, how) => this.transaction(work, how),
@@ -154,6 +156,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     this.writer = new Writer(engine, { ...writing, tally });
     this.files = new ClusterFiles(this, this.writer);
     this.#parts = { engine, writer: this.writer, jobs: this.jobs, tally, nested: this.#nested };
+    this.#updates = new SharedUpdates(this.#parts);
   }
 
   async metrics(): Promise<string> {
@@ -266,8 +269,8 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     if (!existed) return this.#transact([{ op: "del", key }], options, origin).catch(throwAsArgument);
     const checked = checkKey(key);
     const how = { ...options, deadlineMs: options.deadlineMs ?? DEFAULT_FUNCTION_MS };
-    return this.writer.inOrder(checked, how, (deadlineMs) =>
-      this.#delSeen(checked, { ...options, deadlineMs }, origin?.header),
+    return this.writer.inOrder(checked, how, (deadlineMs, hasTurn) =>
+      this.#delSeen(checked, { ...options, deadlineMs }, origin?.header, hasTurn),
     );
   }
 
@@ -275,6 +278,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     key: string,
     { checks = [], retry, ...options }: TransactOptions,
     header: HeaderKey | undefined,
+    hasTurn: boolean,
   ): Promise<Result> {
     const work = (t: Transaction) => {
       for (const check of checks) t.check(check);
@@ -283,7 +287,7 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     // The checks are left out, because a retry may build them from a new read. The first result is true of this key all the same.
     const call = (): FunctionCall => ({ deletion: fingerprint([{ op: "del", key }], []) });
     const how = { ...options, ...(retry === false && { maxAttempts: 1 }) };
-    const ended = await this.#once(work, how, call, header);
+    const ended = await this.#once(work, how, call, header, { ...this.#parts, hasTurn });
     const { attempts: _, txn = newId(), ...result } = ended;
     if (result.outcome !== "committed") return { ...result, txn };
     const { value: existed, ...committed } = result;
@@ -309,7 +313,9 @@ export class EngineStore extends ReadMethods implements ReturningStore {
       putUpdated(t, key, changed, ttlMs);
       return changed as New;
     };
-    return this.#update(key, work, given);
+    const runAlone = (options: typeof given): Promise<FunctionResult<New>> => this.#update(key, work, options);
+    if (!this.writer.formsBatches) return runAlone(given);
+    return this.#updates.run({ key, change, options: given, runAlone }) as Promise<FunctionResult<New>>;
   }
 
   readonly #update: CollectionWrites["update"] = (key, work, given) => {
@@ -395,9 +401,10 @@ export class EngineStore extends ReadMethods implements ReturningStore {
     options: FunctionOptions | undefined,
     call: () => FunctionCall,
     header?: HeaderKey,
+    parts: FunctionParts = this.#parts,
   ): Promise<FunctionResult<T>> {
     const run = (guarded: TransactionFunction<T>, how?: FunctionOptions): Promise<FunctionResult<T>> =>
-      this.#answers.run((once, rest) => runFunction(this.#parts, once, rest), guarded, how, call, header !== undefined);
+      this.#answers.run((once, rest) => runFunction(parts, once, rest), guarded, how, call, header !== undefined);
     return header ? this.writer.keyed.transaction(header, work, options ?? {}, run) : run(work, options);
   }
 }

@@ -1,4 +1,4 @@
-/** Says what follows an attempt of a write that has not committed. It is pure, and `writer.ts` has the loop that asks it. */
+/** Says what follows an attempt of a write that has not committed. It is pure, and `send-loop.ts` has the loop that asks it. */
 
 import { isTransient, type Why } from "../../api/errors.js";
 import { BATCH_ABORTED } from "../../engines/batches/unknown-batches.js";
@@ -30,7 +30,7 @@ export type AttemptFacts = {
   isWinnerOver: boolean;
   /** What the cluster knows of the node that the result names. */
   node: NodeOutlook;
-  /** Is set if the attempt was part of a batch, and says whether the write has time left after the deadline of that batch. */
+  /** Is set if the attempt was part of a batch, and says whether the write has time left after that batch has timed out or was cancelled. */
   batch: "outlasted" | "not-outlasted" | undefined;
 };
 

@@ -38,6 +38,8 @@ type Rules = Pick<Write, "id" | "retry" | "decision" | "sender" | "ownChecks" | 
 export class Writer {
   readonly engine: Engine;
   readonly keyed: KeyedWrites;
+  /** `ayes bench` turns batches off, because it reports the costs of single transactions. */
+  formsBatches: boolean;
   readonly #options: WriterOptions;
   readonly #queue = new WriteQueue((txn) => this.#outcome(txn));
   readonly #loop: SendLoop;
@@ -47,6 +49,7 @@ export class Writer {
   constructor(engine: Engine, options: WriterOptions) {
     this.engine = engine;
     this.#options = options;
+    this.formsBatches = options.ordersWrites === true;
     this.#loop = new SendLoop(engine);
     this.keyed = new KeyedWrites(engine, (txn) => this.#outcome(txn));
   }
@@ -78,7 +81,7 @@ export class Writer {
   async #inTurn(write: Write, early?: QueuedWrite): Promise<Result> {
     const { batches } = this.#loop;
     const isOrdered = this.#orders(write);
-    const mayBatch = this.#options.ordersWrites === true && isBatchable(write);
+    const mayBatch = this.formsBatches && isBatchable(write);
     if (!isOrdered && !mayBatch && batches.isIdle) return await this.#loop.send(write, false);
     const queued = early ?? this.#queue.enter(this.#keysOf(write, isOrdered));
     let result: Result | undefined;
@@ -86,7 +89,7 @@ export class Writer {
       const turn = isOrdered ? this.#queue.turnOf(queued, write) : undefined;
       const why = turn instanceof Promise ? await turn : turn;
       if (why) return refused(write, why);
-      const isBehind = !isOrdered && queued.place.turn !== undefined;
+      const isBehind = !isOrdered && queued.place.turn !== undefined && !write.ofFunction?.hasTurn;
       const waiting = this.#afterBatches(write, isBehind ? [...queued.written, ...queued.checked] : queued.written);
       if (waiting) await waiting;
       const keys = mayBatch && !isBehind && !waiting ? queued : undefined;
@@ -146,15 +149,19 @@ export class Writer {
   }
 
   /** Orders a write of one key that commits in another way. `run` gets the rest of the deadline. */
-  async inOrder(key: string, how: TransactOptions, run: (deadlineMs: number) => Promise<Result>): Promise<Result> {
+  async inOrder(
+    key: string,
+    how: TransactOptions,
+    run: (deadlineMs: number, hasTurn: boolean) => Promise<Result>,
+  ): Promise<Result> {
     const { deadlineMs, ...rules } = checkOptions(how);
-    if (!this.#orders(rules)) return run(deadlineMs);
+    if (!this.#orders(rules)) return run(deadlineMs, false);
     const [queued, deadline] = [this.#queue.enter({ written: [key] }), new Deadline(deadlineMs)];
     let result: Result | undefined;
     try {
       const why = await this.#queue.turnOf(queued, { ...rules, deadline });
       if (why) return refused(rules, why);
-      result = await run(deadline.deadlineMs);
+      result = await run(deadline.deadlineMs, true);
       return result;
     } finally {
       this.#queue.leave(queued, result);

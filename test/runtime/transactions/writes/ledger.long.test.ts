@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { poll } from "../../../../cli/terminal/polling.js";
-import { type Operation, postgres, type ReturningStore } from "../../../../runtime/client.js";
+import { type FunctionResult, type Operation, postgres, type ReturningStore } from "../../../../runtime/client.js";
 import { killHard } from "../../../crash/kill-hard.js";
 import { connect, GENEROUS, join, open, serve } from "../../../fixture.js";
 import { timeLimit } from "../../../limits.js";
@@ -11,10 +11,10 @@ import { nextRandom } from "../../../random.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { type Test, t } from "../../../tap.js";
-import { times } from "../../engines/batches/engines.js";
+import { times, transactionsOf } from "../../engines/batches/engines.js";
 
 const CALLERS = 16;
-const KINDS = ["plain", "named", "function", "ordered"] as const;
+const KINDS = ["plain", "named", "function", "ordered", "cancelled", "named function"] as const;
 
 /** Each write adds 1 to its own `mark`, so the data shows how often it has run. */
 type Entry = { mark: string; kind: (typeof KINDS)[number]; outcome: string; txn: string | undefined; step: number };
@@ -31,7 +31,10 @@ async function write(
   const operations: Operation[] = [{ op: "add", key: mark, delta: 1 }];
   if (kind === "ordered") operations.push({ op: "put", key: `last/${step % 3}`, value: step });
   const options = kind === "named" || (kind === "ordered" && step % 2 === 0) ? { ...how, id: `id-${step}` } : how;
-  const writing = kind === "function" ? app.transaction((t) => t.add(mark, 1), how) : app.transact(operations, options);
+  const signal = kind === "cancelled" ? AbortSignal.timeout(Math.floor(nextRandom() * 40)) : undefined;
+  const writing = kind.endsWith("function")
+    ? app.transaction((t) => t.add(mark, 1), kind === "function" ? how : { ...how, id: `id-${step}` })
+    : app.transact(operations, { ...options, signal });
   const { outcome, txn } = await writing.catch((error) => ({
     outcome: error.definite ? "aborted" : "unknown",
     txn: error.txn,
@@ -47,6 +50,7 @@ async function judge(t: Test, app: ReturningStore, reader: ReturningStore, strik
   const callers = times(CALLERS, async () => {
     while (!isCalm && inTime()) ledger.push(await write(app, pick(KINDS), steps++, { deadlineMs: pick([1000, 5000]) }));
   });
+  const counting = countWhile(app, () => !isCalm && inTime());
   for (const strike of strikes) {
     const count = ledger.length;
     await poll(
@@ -56,7 +60,7 @@ async function judge(t: Test, app: ReturningStore, reader: ReturningStore, strik
     await strike();
   }
   isCalm = true;
-  await Promise.all(callers);
+  const [counted] = await Promise.all([counting, ...callers]);
   await poll(
     () => write(app, "plain", steps++, GENEROUS).then((entry) => ledger[ledger.push(entry) - 1]),
     (entry) => entry?.outcome === "committed",
@@ -85,6 +89,30 @@ async function judge(t: Test, app: ReturningStore, reader: ReturningStore, strik
   }
   const commits = ledger.filter(({ outcome }) => outcome === "committed");
   t.ok(new Set(commits.map(({ txn }) => txn)).size < commits.length - 200, "writes have shared commits");
+  judgeCounter(t, counted, Number(data.get("counter")?.value));
+}
+
+async function countWhile(app: ReturningStore, goesOn: () => boolean) {
+  const counted: FunctionResult<number>[] = [];
+  const count = async () => {
+    while (goesOn()) {
+      const counting = app.update<number>("counter", (before = 0) => before + 1, { deadlineMs: 5000 });
+      counted.push(await counting.catch((error) => ({ outcome: error.definite ? "aborted" : "unknown" }) as never));
+    }
+  };
+  await Promise.all(times(8, count));
+  return counted;
+}
+
+function judgeCounter(t: Test, results: FunctionResult<number>[], stored: number) {
+  const commits = results.filter((result) => result.outcome === "committed");
+  const unknown = results.filter(({ outcome }) => outcome === "unknown").length;
+  t.ok(
+    stored >= commits.length && stored <= commits.length + unknown,
+    `${commits.length} updates have counted to ${stored}`,
+  );
+  t.equal(new Set(commits.map(({ value }) => value)).size, commits.length, "no two updates have got the same number");
+  t.ok(transactionsOf(commits) < commits.length, "updates have shared commits");
 }
 
 /** The requests of this moment are carried out, and their responses are lost. */
