@@ -12,7 +12,7 @@ import { type Backoff, backoffMs } from "../../async/backoff.js";
 import type { Deadline } from "../../async/deadline.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
 import { activeContexts } from "../../diagnostics/tracing.js";
-import { hiddenKey } from "../../encoding/hidden-keys.js";
+import { isRecordKey } from "../../encoding/hidden-keys.js";
 import { coreKey } from "../../encoding/user-keys.js";
 import { BATCH_ABORTED, idInBatch } from "../../engines/batches/unknown-batches.js";
 import type { Capabilities, Failed } from "../../engines/engine.js";
@@ -34,7 +34,6 @@ const MAX_WRITE_ENTRIES = 64;
 const MIN_DEADLINE_MS = 500;
 /** How long all writes are sent alone while batches keep failing, as they do at a server with a validator. */
 const SUSPENSION: Backoff = { firstMs: 2, maxMs: 1000 };
-const FUNCTION_RECORDS = hiddenKey(["answer"]);
 const QUEUED_TOO_LONG: Why = {
   code: "overloaded",
   detail: "the write waited for earlier writes of this process until too little of its deadline (deadlineMs) was left",
@@ -65,8 +64,7 @@ export function isBatchable(write: Write): boolean {
   if ((id ?? protocol ?? batchSize ?? ofFunction?.commit) !== undefined || retry === false) return false;
   if (operations.length === 0 || entriesOf(write) > MAX_WRITE_ENTRIES) return false;
   const isShareable = (entry: { key: string } | { range: unknown }): boolean =>
-    "key" in entry &&
-    (!isOwnKey(entry.key) || (sends ? isHiddenKey(entry.key) : entry.key.startsWith(FUNCTION_RECORDS)));
+    "key" in entry && (!isOwnKey(entry.key) || (sends ? isHiddenKey(entry.key) : isRecordKey(entry.key)));
   return operations.every(isShareable) && checks.every(isShareable) && sizeOf(write) <= MAX_SIZE / 4;
 }
 

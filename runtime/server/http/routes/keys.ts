@@ -35,7 +35,6 @@ const readRoute = ({ path, name, subject, required, keyOf }: Addressing): Route 
 const putRoute = ({ path, name, subject, required, keyOf }: Addressing): Route => ({
   operationId: `put${name}`,
   summary: `Set ${subject}`,
-  description: "The write is a transaction of its own.",
   method: "put",
   path,
   target: "conditional",
@@ -59,7 +58,6 @@ const putRoute = ({ path, name, subject, required, keyOf }: Addressing): Route =
 const deleteRoute = ({ path, name, subject, required, keyOf }: Addressing): Route => ({
   operationId: `delete${name}`,
   summary: `Delete ${subject}`,
-  description: "The deletion is a transaction of its own.",
   method: "delete",
   path,
   target: "conditional",

@@ -2,7 +2,7 @@
 
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../runtime/client.js";
-import { connect, open, withDefaults } from "../../../fixture.js";
+import { connect, GENEROUS, open, withDefaults } from "../../../fixture.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { t } from "../../../tap.js";
@@ -101,6 +101,30 @@ t.test("requests over HTTP share a batch only with those of the same token", asy
     batches().filter((tokens) => new Set(tokens).size > 1),
     [],
   );
+});
+
+t.test("requests with an Idempotency-Key share batches, and each commits once", async (t) => {
+  const { cluster, serving } = await served(t);
+  const add = async (key: string) => {
+    const body = JSON.stringify({ operations: [{ op: "add", key, delta: 1 }], ...GENEROUS });
+    const response = await fetch(`${serving.url}/v1/transactions`, {
+      method: "POST",
+      body,
+      headers: { "idempotency-key": key },
+    });
+    return (await response.json()) as Result;
+  };
+  let round = 0;
+  await until("requests have shared a batch", async () => {
+    round += 1;
+    const keys = times(32, (index) => `once/${round}/${index}`);
+    const results = await Promise.all([...keys, ...keys].map(add));
+    const values = (await cluster.read(keys)).map(({ value }) => value);
+    if (values.some((value) => value !== 1) || outcomesOf(results).join() !== "committed")
+      t.fail(JSON.stringify([values, results]));
+    return transactionsOf(results) < keys.length;
+  });
+  t.match(await cluster.outcome(`once/${round}/7`), { outcome: "committed" });
 });
 
 t.test("an application cannot mark a write as a batch", async (t) => {
