@@ -82,7 +82,13 @@ export const readRoutes: readonly Route[] = [
       ),
       ...shared.READ_OPTIONS,
     }),
-    responses: { 200: s.json(Page, "One page, read from a consistent snapshot."), ...shared.LATE },
+    responses: {
+      200: {
+        description: "One page, read from a consistent snapshot.",
+        content: { "application/json": { schema: Page }, [LINES]: { schema: s.text("One entry on each line.") } },
+      },
+      ...shared.LATE,
+    },
     async answer({ request, query: given }, { cluster }) {
       const options = readOptionsOf(given);
       const expiries = flagOf(given.expiries) ?? false;

@@ -5,7 +5,7 @@ import type { Operation as ApiOperation } from "../../../api/operations.js";
 import { inUnits } from "../../../support/text.js";
 import * as s from "../schema.js";
 
-export const KeyText = s.text(`1 to ${LIMITS.keyBytes} bytes. Slashes need no escaping.`, "a");
+export const KeyText = s.text(`1 to ${LIMITS.keyBytes} bytes. In a path, percent-encode all but its slashes.`, "a");
 const KeyParts = { ...s.list(s.either(s.text(), s.number(), s.flag()), undefined, LIMITS.keyParts), minItems: 1 };
 export const Key = s.named("Key", {
   ...s.either(KeyText, KeyParts),
