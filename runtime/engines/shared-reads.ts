@@ -9,8 +9,7 @@ import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 /** A test of the application may replace the function with one that never calls back. */
 const { nextTick } = process;
 
-/** With one more key that a read of etcd adds, a request fits `--max-txn-ops 32`. */
-const MAX_KEYS = 31;
+const MAX_KEYS = 32;
 const MAX_KEYS_OF_READ = 4;
 /** A request gets this long, and twice the time that the last ones have taken. */
 const PATIENCE_MS = 20;
@@ -27,7 +26,8 @@ type Waiting = {
 
 export class SharedReads {
   readonly #read: Read;
-  #open: Waiting[] = [];
+  /** The groups of this tick. The last one takes further reads. */
+  readonly #groups: Waiting[][] = [];
   #keysLeft = 0;
   #usualMs = 0;
   #suspendedUntil = 0;
@@ -41,35 +41,56 @@ export class SharedReads {
     if (deadlineMs < MIN_DEADLINE_MS || !readsFewKeys(query) || performance.now() < this.#suspendedUntil)
       return this.#read(query, options);
     if (query.keys.length > this.#keysLeft) {
-      [this.#open, this.#keysLeft] = [[], MAX_KEYS];
-      nextTick(this.#send, this.#open);
+      this.#keysLeft = MAX_KEYS;
+      if (this.#groups.push([]) === 1) nextTick(this.#flush);
     }
     this.#keysLeft -= query.keys.length;
-    return new Promise((resolve) => this.#open.push({ query, deadlineMs, resolve }));
+    return new Promise((resolve) => this.#groups.at(-1)?.push({ query, deadlineMs, resolve }));
   };
 
-  readonly #send = (group: Waiting[]): void => {
-    if (group === this.#open) [this.#open, this.#keysLeft] = [[], 0];
-    if (group.length === 1) return this.#sendAlone(group);
+  /** The first group leaves a turn of the event loop earlier, so that the client and the server work at the same time. */
+  readonly #flush = (): void => {
+    const [first = [], ...others] = this.#groups.splice(0);
+    this.#keysLeft = 0;
+    this.#send(first);
+    for (const group of others) setImmediate(() => this.#send(group));
+  };
+
+  #send(group: Waiting[]): void {
+    if (group.length === 1) return void this.#sendAlone(group);
     const startedAt = performance.now();
-    const giveUp = (): void => {
-      clearTimeout(timer);
-      if (group.length > 0) this.#suspendedUntil = performance.now() + SUSPENSION_MS;
-      this.#sendAlone(group.splice(0));
+    let isAnswered = false;
+    const suspend = (): void => {
+      this.#suspendedUntil = performance.now() + SUSPENSION_MS;
     };
+    // If a read that was sent later overtakes the request, a key has held it up. Otherwise the server was only slow.
+    const stopWaiting = (): void =>
+      void Promise.any(this.#sendAlone(group)).then(() => isAnswered || suspend(), suspend);
     // An answer that has arrived during a stall of this process is read first.
-    const timer = setTimeout(() => setImmediate(giveUp), PATIENCE_MS + 2 * this.#usualMs);
-    const keys = group.flatMap(({ query }) => query.keys);
-    const expiries = group.some(({ query }) => query.expiries);
-    this.#read({ keys, expiries }).then((snapshot) => {
+    const timer = setTimeout(() => setImmediate(() => isAnswered || stopWaiting()), PATIENCE_MS + 2 * this.#usualMs);
+    const query = {
+      keys: group.flatMap(({ query }) => query.keys),
+      expiries: group.some(({ query }) => query.expiries),
+    };
+    const end = (snapshot?: Snapshot): void => {
+      const tookMs = performance.now() - startedAt;
+      isAnswered = true;
       clearTimeout(timer);
-      this.#usualMs = Math.min(MAX_USUAL_MS, 0.75 * this.#usualMs + 0.25 * (performance.now() - startedAt));
-      deal(snapshot, group.splice(0));
-    }, giveUp);
-  };
+      this.#usualMs = Math.min(MAX_USUAL_MS, 0.75 * this.#usualMs + 0.25 * tookMs);
+      if (!snapshot || tookMs > PATIENCE_MS + 2 * MAX_USUAL_MS) suspend();
+      if (snapshot) deal(snapshot, group.splice(0));
+      else this.#sendAlone(group);
+    };
+    this.#read(query).then(end, () => end());
+  }
 
-  #sendAlone(group: readonly Waiting[]): void {
-    for (const { query, deadlineMs, resolve } of group) resolve(this.#read(query, { deadlineMs }));
+  /** Empties the group. */
+  #sendAlone(group: Waiting[]): Promise<Snapshot>[] {
+    return group.splice(0).map(({ query, deadlineMs, resolve }) => {
+      const reading = this.#read(query, { deadlineMs });
+      resolve(reading);
+      return reading;
+    });
   }
 }
 
