@@ -40,6 +40,7 @@ const OF_SQL: Kind["has"] = [
   "export",
   "files",
   "functionFiles",
+  "hasJobTables",
   "hasTables",
   "jobStore",
   "lockTurn",

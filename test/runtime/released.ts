@@ -29,7 +29,7 @@ function unpack(more: readonly string[] = [], commit = LAST_RELEASE): string {
   return folder;
 }
 
-/** Runs the release's own build, without the dashboard, and resolves with the folder of the package. */
+/** Runs the release's own build, without the dashboard, and resolves with the folder of the package. Only that build needs `@hono/zod-openapi`. */
 export function releasedPackage(commit = LAST_RELEASE): Promise<string> {
   return builtOnce(`package-${commit}`, async () => {
     const cwd = unpack(["cli", "package.json", "package-lock.json"], commit);
@@ -52,6 +52,8 @@ export async function released(commit = LAST_RELEASE): Promise<Library> {
       format: "esm",
       platform: "node",
       packages: "external",
+      // Only a server loads it.
+      external: ["#openapi"],
     });
     return folder;
   });

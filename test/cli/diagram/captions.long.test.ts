@@ -50,8 +50,8 @@ async function played(
   return { film, text };
 }
 
-function put(cluster: ReturningCluster, txn: string, deadlineMs = 30_000, key = txn): Promise<unknown> {
-  return cluster.put(key, 1, { id: txn, deadlineMs }).then(({ outcome }) => outcome);
+function put(cluster: ReturningCluster, txn: string, deadlineMs = 30_000): Promise<unknown> {
+  return cluster.put(txn, 1, { id: txn, deadlineMs }).then(({ outcome }) => outcome);
 }
 
 async function isDown(cluster: ReturningCluster, node: string): Promise<boolean> {
@@ -89,7 +89,7 @@ async function aborts(t: Test, cluster: ReturningCluster): Promise<void> {
   await cluster.validate("n3", { rule: "person" });
   const vetoed = put(cluster, "person");
   await until("the first transaction holds the lock", async () => (await cluster.locks()).length === 2);
-  await put(cluster, "conflict", 30_000, "person");
+  await cluster.put("person", 1, { id: "conflict", deadlineMs: 30_000, retry: false });
   await until("n3 asks its person", async () => (await cluster.ballots()).some(({ txn }) => txn === "person"));
   await cluster.castVote("person", "n3", false);
   await vetoed;

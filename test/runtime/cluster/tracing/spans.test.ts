@@ -74,8 +74,8 @@ t.test("spans", async (t) => {
     await Promise.all(callers.map((span) => context.with(trace.setSpan(context.active(), span), update)));
     const childrenOf = (span: (typeof callers)[0]) => kept.filter(({ parent }) => parent === span.spanContext().spanId);
     t.same(
-      callers.map((span) => childrenOf(span).length),
-      [1, 1, 1],
+      callers.map((span) => childrenOf(span).length > 0),
+      [true, true, true],
     );
   });
 

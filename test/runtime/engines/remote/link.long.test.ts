@@ -119,7 +119,8 @@ t.test("a client sends the first calls of a burst ahead of the rest", async (t) 
     };
   };
   const client = await linked(t, proxy.url);
-  await Promise.all(Array.from({ length: 80 }, () => client.get("absent", GENEROUS)));
+  // A read that names its consistency shares no request.
+  await Promise.all(Array.from({ length: 80 }, () => client.get("absent", { read: "linearizable", ...GENEROUS })));
   t.same(batches, [32, 48]);
 });
 
